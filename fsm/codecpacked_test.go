@@ -112,8 +112,12 @@ func TestPackedIsStrict(t *testing.T) {
 		{other, "unknown version 2"},
 		{append(bytes.Clone(begin[:17]), packedMark[:]...), "all bits set"},
 	} {
-		if _, err := DecodeCommand(c.command); fmt.Sprint(err) != "<nil>" && c.want == "" || c.want != "" && !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%x: %v, want %q", c.command, err, c.want)
+		_, err := DecodeCommand(c.command)
+		if c.want == "" && err != nil {
+			t.Errorf("%x: got %v, want no error", c.command, err)
+		}
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%x: got %v, want %q", c.command, err, c.want)
 		}
 	}
 	if _, err := (Command{RequestID: packedMark}).Encode(); err == nil {

@@ -22,8 +22,13 @@ func TestBatchRoundTrips(t *testing.T) {
 		b := EncodeBatch(c.at, c.commands)
 		e, err := DecodeEntry(b)
 		at, commands := e.At, e.Commands
-		if err != nil || e.Kind != KindBatch || at != c.at || len(commands) != len(c.commands) {
-			t.Fatalf("read %d, %q, %v; wrote %d, %q", at, commands, err, c.at, c.commands)
+		if err != nil {
+			t.Fatal(err)
+		}
+		equal(t, "kind", e.Kind, KindBatch)
+		equal(t, "time", at, c.at)
+		if len(commands) != len(c.commands) {
+			t.Fatalf("got the commands %q, want %q", commands, c.commands)
 		}
 		for i := range commands {
 			if !bytes.Equal(commands[i], c.commands[i]) {

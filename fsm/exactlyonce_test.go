@@ -154,8 +154,11 @@ func runAttempts(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int,
 			case ran && !have.Replayed && o.executed[id]:
 				t.Fatalf("entry %d: %s was executed twice", index, id)
 			case want == execute:
-				if !ran || have.Refused != nil || have.Replayed || have.Index != index {
-					t.Fatalf("entry %d: %s: %+v (%v), want it executed", index, id, have, have.Refused)
+				if !ran || have.Refused != nil {
+					t.Fatalf("entry %d: %s: got %+v (%v), want it executed", index, id, have, have.Refused)
+				}
+				if have.Replayed || have.Index != index {
+					t.Fatalf("entry %d: %s: got index %d, replayed %t; want a new result of this entry", index, id, have.Index, have.Replayed)
 				}
 				revision++
 				o.remember(id, batch[k].body, have)
@@ -165,14 +168,20 @@ func runAttempts(t *testing.T, r *rand.Rand, m *Machine, o *oracle, entries int,
 				if !reflect.DeepEqual(have, first) {
 					t.Fatalf("entry %d: %s: %+v, want %+v", index, id, have, first)
 				}
-			case have.Refused == nil || have.Refused.Code.String() != string(want) || have.Revision != revision || have.Replayed:
-				t.Fatalf("entry %d: %s: %+v (%v), want %s", index, id, have, have.Refused, want)
+			case have.Refused == nil || have.Refused.Code.String() != string(want):
+				t.Fatalf("entry %d: %s: got %+v (%v), want %s", index, id, have, have.Refused, want)
+			case have.Revision != revision || have.Replayed:
+				t.Fatalf("entry %d: %s: got revision %d, replayed %t; want a new rejection at revision %d", index, id, have.Revision, have.Replayed, revision)
 			}
 		}
-		if v := m.View(); v.Tree.Revision() != revision || v.requests.floor != o.floor ||
-			v.requests.byID.Len() != len(o.known) || v.requests.bytes != o.bytes || v.logTime != o.logTime {
-			t.Fatalf("entry %d: revision %d, floor %s, %d answers of %d bytes; want %d, %s, %d of %d",
-				index, v.Tree.Revision(), v.requests.floor, v.requests.byID.Len(), v.requests.bytes, revision, o.floor, len(o.known), o.bytes)
+		v := m.View()
+		equal(t, "revision", v.Tree.Revision(), revision)
+		equal(t, "floor", v.requests.floor, o.floor)
+		equal(t, "stored results", v.requests.byID.Len(), len(o.known))
+		equal(t, "bytes of stored results", v.requests.bytes, o.bytes)
+		equal(t, "log time", v.logTime, o.logTime)
+		if t.Failed() {
+			t.Fatalf("the state differs from the model after entry %d", index)
 		}
 		if restore(i) {
 			next := New(nil)

@@ -309,3 +309,10 @@ func opSamples() []opSample {
 }
 
 func idBytes(id tree.UUID) []byte { return id[:] }
+
+func equal[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}

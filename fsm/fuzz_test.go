@@ -129,8 +129,12 @@ func FuzzApply(f *testing.F) {
 		before := m.View()
 		results, err := m.Apply(before.Index+1, b)
 		switch {
-		case err != nil && (m.Halted() == nil || m.View() != before || results != nil):
-			t.Errorf("error %v, but halted %v", err, m.Halted())
+		case err != nil && m.Halted() == nil:
+			t.Errorf("got a running machine after the error %v, want it halted", err)
+		case err != nil && m.View() != before:
+			t.Errorf("got a new view after the error %v, want the previous one", err)
+		case err != nil && results != nil:
+			t.Errorf("got the results %+v with the error %v, want none", results, err)
 		case err != nil && strings.HasPrefix(m.Halted().Cause, "panic"):
 			t.Errorf("Apply() panicked, want a result or an ordinary error: %v\n%s", err, m.Halted().Stack)
 		case err == nil:

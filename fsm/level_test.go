@@ -28,8 +28,11 @@ func TestLevelsCoverEveryKind(t *testing.T) {
 	}
 	for i := LevelFirst + 1; i <= Level; i++ {
 		a, b := levels[i-1], levels[i]
-		if a == b || b.entry < a.entry || b.op < a.op || b.precondition < a.precondition {
-			t.Errorf("level %d adds nothing or takes something away", i)
+		if a == b {
+			t.Errorf("level %d has the same kinds as the previous level, want more", i)
+		}
+		if b.entry < a.entry || b.op < a.op || b.precondition < a.precondition {
+			t.Errorf("level %d has the kinds %+v, want at least %+v", i, b, a)
 		}
 	}
 }

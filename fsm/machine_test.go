@@ -211,8 +211,11 @@ func TestAdvance(t *testing.T) {
 	before := j.m.View()
 	j.m.Advance(before.Index + 5)
 	v := j.m.View()
-	if v.Index != before.Index+5 || v.Tree != before.Tree || v.logTime != before.logTime || !reflect.DeepEqual(storedResults(v), storedResults(before)) {
-		t.Errorf("view %+v after %+v", v, before)
+	equal(t, "index", v.Index, before.Index+5)
+	equal(t, "same tree", v.Tree == before.Tree, true)
+	equal(t, "log time", v.logTime, before.logTime)
+	if got, want := storedResults(v), storedResults(before); !reflect.DeepEqual(got, want) {
+		t.Errorf("got the stored results %+v, want %+v", got, want)
 	}
 	if before.Index == v.Index {
 		t.Error("the view from before was changed")
@@ -254,9 +257,11 @@ func wantHalted(t *testing.T, m *Machine, before *View, index uint64, entry []by
 	if err := m.Restore(bytes.NewReader(snapshot(t, New(nil).View()))); !errors.Is(err, halt) {
 		t.Errorf("after the halt a restore gives %v", err)
 	}
-	if v := m.View(); m.Halted() != halt || v != before || v.Index != index || v.Digest() != digest {
-		t.Errorf("after the halt: halted %v, index %d, was %d", m.Halted(), v.Index, index)
-	}
+	v := m.View()
+	equal(t, "cause of the halt", m.Halted(), halt)
+	equal(t, "same view after the halt", v == before, true)
+	equal(t, "index after the halt", v.Index, index)
+	equal(t, "digest after the halt", v.Digest(), digest)
 }
 
 func TestIndexMustIncrease(t *testing.T) {

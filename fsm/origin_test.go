@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -202,9 +203,13 @@ func TestRequestIDsBelongToUsersFromLevel9(t *testing.T) {
 		j.level(LevelLab)
 		for user, want := range map[string]bool{"ann": true, "bob": level < LevelLab} {
 			asked, _, err := j.m.View().For(user).Asked(id, q)
-			if err != nil || asked.Replayed != want || j.m.View().For(user).Executed(id, command) != want || send(user, command).Replayed != want {
-				t.Errorf("a request of level %d, repeated by %s: got %+v, %v, want replayed = %v", level, user, asked, err, want)
+			request := fmt.Sprintf("a request of level %d, repeated by %s", level, user)
+			if err != nil {
+				t.Fatalf("%s: got %v, want no error", request, err)
 			}
+			equal(t, request+": replayed by Asked", asked.Replayed, want)
+			equal(t, request+": executed", j.m.View().For(user).Executed(id, command), want)
+			equal(t, request+": replayed by Apply", send(user, command).Replayed, want)
 		}
 	}
 }

@@ -48,9 +48,12 @@ func TestAsked(t *testing.T) {
 	check := func() {
 		t.Helper()
 		again, _, err := j.m.View().Asked(id, q)
-		if err != nil || again == nil || !again.Replayed || again.Index != first.Index || again.Revision != first.Revision {
-			t.Fatalf("%+v, %v; want %+v", again, err, first)
+		if err != nil || again == nil {
+			t.Fatalf("got %+v, %v; want %+v", again, err, first)
 		}
+		equal(t, "replayed", again.Replayed, true)
+		equal(t, "index", again.Index, first.Index)
+		equal(t, "revision", again.Revision, first.Revision)
 		if again, _, err = j.m.View().Asked(id, other); err != nil || again == nil {
 			t.Fatalf("Asked() with another request under the same ID = %+v, %v; want a result", again, err)
 		}

@@ -111,10 +111,11 @@ func testReplay(t *testing.T, level int) {
 					t.Fatalf("result %d is %+v (%v), was %+v (%v)", i, have[i], have[i].Refused, want[i], want[i].Refused)
 				}
 			}
-			if v.Digest() != digest || v.logTime != straight.logTime || v.requests.floor != straight.requests.floor || v.requests.bytes != straight.requests.bytes ||
-				v.clusterRequests.floor != straight.clusterRequests.floor {
-				t.Error("the end differs")
-			}
+			equal(t, "digest", v.Digest(), digest)
+			equal(t, "log time", v.logTime, straight.logTime)
+			equal(t, "floor", v.requests.floor, straight.requests.floor)
+			equal(t, "bytes of stored results", v.requests.bytes, straight.requests.bytes)
+			equal(t, "floor of the cluster's requests", v.clusterRequests.floor, straight.clusterRequests.floor)
 		})
 	}
 }

@@ -86,9 +86,10 @@ func TestRequestIDReuse(t *testing.T) {
 	before := j.m.View()
 	r := j.apply(body("b"))[0]
 	wantRejection(t, r, tree.CodeRequestIDReused)
-	if r.Replayed || r.Index != j.index || r.Revision != first.Revision || j.m.View().Tree != before.Tree {
-		t.Errorf("result %+v", r)
-	}
+	equal(t, "replayed", r.Replayed, false)
+	equal(t, "index", r.Index, j.index)
+	equal(t, "revision", r.Revision, first.Revision)
+	equal(t, "same tree", j.m.View().Tree == before.Tree, true)
 	// The first one is still remembered.
 	j.wantReplay(body("a"), first)
 }
@@ -142,9 +143,10 @@ func TestRequestIDWindow(t *testing.T) {
 				return
 			}
 			wantRejection(t, r, c.want)
-			if r.Index != j.index || r.Revision != 0 || j.m.View().Tree.Revision() != 0 || j.m.View().requests.byID.Len() != 0 {
-				t.Errorf("result %+v", r)
-			}
+			equal(t, "index", r.Index, j.index)
+			equal(t, "revision of the result", r.Revision, 0)
+			equal(t, "revision of the tree", j.m.View().Tree.Revision(), 0)
+			equal(t, "stored results", j.m.View().requests.byID.Len(), 0)
 		})
 	}
 }

@@ -183,9 +183,11 @@ func TestLongResultsAreTruncated(t *testing.T) {
 				t.Errorf("the answer takes %d bytes", grown)
 			}
 			again := j.apply(command)[0]
-			if first.Omitted != 0 || !again.Replayed || again.Omitted != c.omitted || again.Index != first.Index || (again.Refused == nil) != (first.Refused == nil) {
-				t.Errorf("the replay leaves out %d, want %d: %+v", again.Omitted, c.omitted, again)
-			}
+			equal(t, "omitted from the first result", first.Omitted, 0)
+			equal(t, "replayed", again.Replayed, true)
+			equal(t, "omitted from the replay", again.Omitted, c.omitted)
+			equal(t, "index of the replay", again.Index, first.Index)
+			equal(t, "replay is rejected", again.Refused != nil, first.Refused != nil)
 			if again.Refused != nil && (again.Refused.Code != first.Refused.Code || !strings.HasPrefix(first.Refused.Message, strings.TrimSuffix(again.Refused.Message, "…"))) {
 				t.Errorf("the replay says %v", again.Refused)
 			}

@@ -168,9 +168,11 @@ func TestExplainGPUs(t *testing.T) {
 		return e, lack, e.Conditions[lack.Condition]
 	}
 	e, lack, c := explain(oneModel(2, "", 0), "1030 a100* a100")
-	if e.Taken != 1 || c.Stage != StageCapacity || lack.Free != 1 || len(lack.Among) != 2 || c.Lower != 1 {
-		t.Errorf("a taken A100: %+v, %+v, %+v", e, lack, c)
-	}
+	equal(t, "taken", e.Taken, 1)
+	equal(t, "stage", c.Stage, StageCapacity)
+	equal(t, "free GPUs", lack.Free, 1)
+	equal(t, "GPUs of the model", len(lack.Among), 2)
+	equal(t, "amount that would fit", c.Lower, 1)
 	e, lack, c = explain(oneModel(3, "", 0), "1030 a100 a100")
 	if e.Never != 1 || c.Stage != StageGPUOneModel || lack.Most != 2 {
 		t.Errorf("three of two models: %+v, %+v, %+v", e, lack, c)
@@ -244,8 +246,15 @@ func TestGPUsAgainstCounting(t *testing.T) {
 		}
 		e, explainErr := Explain(s, r)
 		fit, fitErr := Fit(s, r)
-		if !slices.Equal(got, want) || explainErr != nil || e.Found != len(want) || fitErr != nil || fit.Times != times || !fit.Exact {
-			t.Fatalf("%d of %+v on %q:\ngot %v, want %v\n%+v, %v\n%+v, %v; want %d", n, r.GPUs, hosts, got, want, e, explainErr, fit, fitErr, times)
+		request := fmt.Sprintf("%d of %+v on %q", n, r.GPUs, hosts)
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s: got %v, want %v", request, got, want)
+		}
+		if explainErr != nil || e.Found != len(want) {
+			t.Fatalf("%s: Explain = %+v, %v; want %d found", request, e, explainErr, len(want))
+		}
+		if fitErr != nil || fit.Times != times || !fit.Exact {
+			t.Fatalf("%s: Fit = %+v, %v; want exactly %d times", request, fit, fitErr, times)
 		}
 	}
 }

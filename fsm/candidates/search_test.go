@@ -118,8 +118,9 @@ func TestRandom(t *testing.T) {
 			r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Limit: 3,
 				Options: Options{Random: true, Seed: seed, MaxGenerated: limit}}
 			got := collect(t, s, r)
-			if len(got) != 3 || got[0] == got[1] || got[1] == got[2] || got[0] == got[2] {
-				t.Fatalf("bound %d seed %d: %v", limit, seed, got)
+			distinct := slices.Compact(slices.Sorted(slices.Values(got)))
+			if len(got) != 3 || len(distinct) != 3 {
+				t.Fatalf("bound %d, seed %d: got %v, want three different candidates", limit, seed, got)
 			}
 			if again := collect(t, s, r); !slices.Equal(got, again) {
 				t.Fatalf("bound %d seed %d: %v, then %v", limit, seed, got, again)
@@ -262,8 +263,19 @@ func TestInvalidRequests(t *testing.T) {
 			t.Errorf("%s: %v, want a refusal", c.field, err)
 			continue
 		}
-		if e.Code != c.code || e.Field != c.field || (e.Value == "") != (e.Code == CodeInvalid) || !strings.HasPrefix(e.Error(), c.field+": ") {
-			t.Errorf("got %+v, want %s at %s", e, c.code, c.field)
+		if e.Code != c.code || e.Field != c.field {
+			t.Errorf("got %s at %s, want %s at %s", e.Code, e.Field, c.code, c.field)
 		}
+		equal(t, c.field+": has a value", e.Value != "", e.Code != CodeInvalid)
+		if !strings.HasPrefix(e.Error(), c.field+": ") {
+			t.Errorf("got the message %q, want it to start with %s", e.Error(), c.field)
+		}
+	}
+}
+
+func equal[T comparable](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }

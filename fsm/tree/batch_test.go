@@ -109,9 +109,10 @@ func TestTouchedRetainsOnlyNameState(t *testing.T) {
 	s, first := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	equal(t, "name", nameOf(first), "web")
 	s, second := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 2)))
-	if second.cur != first.cur || first.cur.consumers.Len() != 0 || first.cur.claims.Len() != 0 || first.cur.holdings.len() != 0 {
-		t.Error("each claim keeps a state, or one with consumers")
-	}
+	equal(t, "both claims keep the same state", second.cur == first.cur, true)
+	equal(t, "consumers kept", first.cur.consumers.Len(), 0)
+	equal(t, "claims kept", first.cur.claims.Len(), 0)
+	equal(t, "holdings kept", first.cur.holdings.len(), 0)
 	s, _ = touchedBy(t, s, Release{[]UUID{testUUID(guest)}})
 	s, again := touchedBy(t, s, claimOp(guest, alloc("numa0", "VCPU", 1)))
 	equal(t, "name of one that was made anew", nameOf(again), "")

@@ -299,9 +299,12 @@ func TestChangesReplayToNextState(t *testing.T) {
 					about[c.Provider], about[c.Consumer] = true, true
 				}
 				for q := range p.after.Providers(0) {
-					if old, ok := p.before.Find(ByUUID(q.UUID())); ok && q.Generation() != old.Generation() &&
-						slices.Equal(q.r.inventories, old.r.inventories) && !about[q.UUID()] {
-						t.Fatalf("seed %d: %+v\nchanged the generation of %s, which is not told", seed, p.txn, q.Name())
+					old, ok := p.before.Find(ByUUID(q.UUID()))
+					if !ok || !slices.Equal(q.r.inventories, old.r.inventories) {
+						continue
+					}
+					if q.Generation() != old.Generation() && !about[q.UUID()] {
+						t.Fatalf("seed %d: %+v\ngot no change about %s, want one for its new generation", seed, p.txn, q.Name())
 					}
 				}
 				if nameReused(p.before, p.after) {

@@ -72,8 +72,11 @@ func TestOwnHolds(t *testing.T) {
 			own := []Precondition{{Kind: OwnHolds, Project: "ml", User: "eva"}}
 			_, _, err := s.Apply(now, Txn{Preconditions: own, Ops: c.ops}, nil)
 			e, _ := errors.AsType[*Error](err)
-			if c.allowed && err != nil || !c.allowed && (e == nil || e.Code != CodeForbidden) {
-				t.Errorf("error %v; allowed should be %v", err, c.allowed)
+			if c.allowed && err != nil {
+				t.Errorf("got %v, want no error", err)
+			}
+			if !c.allowed && (e == nil || e.Code != CodeForbidden) {
+				t.Errorf("got %v, want %s", err, CodeForbidden)
 			}
 		})
 	}

@@ -43,8 +43,10 @@ func TestProviderHas(t *testing.T) {
 			switch {
 			case c.want == "" && err != nil:
 				t.Errorf("got %v, want no error", err)
-			case c.want != "" && (e == nil || e.Code != CodeConflict || !strings.Contains(e.Message, c.want)):
-				t.Errorf("got %v, want a conflict about %s", err, c.want)
+			case c.want != "" && (e == nil || e.Code != CodeConflict):
+				t.Errorf("got %v, want a conflict", err)
+			case c.want != "" && !strings.Contains(e.Message, c.want):
+				t.Errorf("got the message %q, want one about %s", e.Message, c.want)
 			}
 		})
 	}

@@ -174,8 +174,13 @@ func TestEveryStepFailsOnce(t *testing.T) {
 						t.Fatalf("step %v failed, but something came of it", steps[k])
 					}
 					var e *Error
-					if fail == nil && (!errors.As(err, &e) || e.Code != CodeFault || e.Op != steps[k].op || !strings.Contains(e.Message, errStep.Error())) {
-						t.Fatalf("step %v failed with %s", steps[k], describe(err))
+					if fail == nil {
+						if !errors.As(err, &e) || e.Code != CodeFault {
+							t.Fatalf("step %v: got %s, want %s", steps[k], describe(err), CodeFault)
+						}
+						if e.Op != steps[k].op || !strings.Contains(e.Message, errStep.Error()) {
+							t.Fatalf("step %v: got %q at operation %d, want %q at %d", steps[k], e.Message, e.Op, errStep, steps[k].op)
+						}
 					}
 					if dump(s) != before {
 						t.Fatalf("step %v failed and changed the state:\n%s\nwas:\n%s", steps[k], dump(s), before)

@@ -126,8 +126,11 @@ func mustReject(t testing.TB, s *State, ops ...Op) *Error {
 	if err == nil {
 		t.Fatalf("apply %v: want a refusal", kinds(ops))
 	}
-	if next != nil || effect.Created != nil || effect.Providers != nil || effect.Consumers != nil {
-		t.Errorf("apply %v: a refusal came with a state or an effect", kinds(ops))
+	if next != nil {
+		t.Errorf("apply %v: got a state with the rejection, want none", kinds(ops))
+	}
+	if effect.Created != nil || effect.Providers != nil || effect.Consumers != nil {
+		t.Errorf("apply %v: got the effect %+v with the rejection, want none", kinds(ops), effect)
 	}
 	if dump(s) != before {
 		t.Errorf("apply %v: a refusal changed the state", kinds(ops))

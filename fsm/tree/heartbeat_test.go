@@ -20,8 +20,11 @@ func TestMissedHeartbeats(t *testing.T) {
 	for _, s := range []*State{silent, mustApply(t, silent, UncordonProvider{ByName("host")})} {
 		for name, out := range map[string]bool{"host": true, "nic": true, "storage": false} {
 			why, is := s.Service().Outage(mustFind(t, s, name))
-			if is != out || is && (why.Provider.Name() != "host" || why.SilentSince != now-5 || why.Cordon != nil) {
-				t.Errorf("Outage(%s) = %+v, %t; want %t, and as the cause of an outage only the silence of host since %d", name, why, is, out, now-5)
+			equal(t, name+" is out of service", is, out)
+			if is {
+				equal(t, name+": silent provider", why.Provider.Name(), "host")
+				equal(t, name+": silent since", why.SilentSince, now-5)
+				equal(t, name+": cordoned", why.Cordon != nil, false)
 			}
 		}
 		ended := 0

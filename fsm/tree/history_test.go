@@ -199,8 +199,12 @@ func TestHistoriesCoverAllOpsAndCodes(t *testing.T) {
 		if strings.Contains(op, "_job") { // the model has no records; see TestJobHistories
 			continue
 		}
-		if accepted[op] == 0 || refusedKinds[op] == 0 && op != "end_holds" && op != "silence" { // these are never rejected
-			t.Errorf("%s: %d accepted, %d refused", op, accepted[op], refusedKinds[op])
+		if accepted[op] == 0 {
+			t.Errorf("%s was never accepted, want at least once", op)
+		}
+		canBeRejected := op != "end_holds" && op != "silence"
+		if canBeRejected && refusedKinds[op] == 0 {
+			t.Errorf("%s was never rejected, want at least once", op)
 		}
 	}
 	for _, code := range Codes() {

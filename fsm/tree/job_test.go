@@ -322,8 +322,14 @@ func TestJobHistories(t *testing.T) {
 				after, _ := next.Job(train.ID)
 				started := !before.Consumer.IsZero()
 				final := started && before.State.Ended() && before.State != JobLost
-				if err := next.Check(); err != nil || (started && after.Consumer != before.Consumer) || (final && *after != *before) {
-					t.Fatalf("seed %d: %+v turned %+v into %+v, and Check gives %v; want one start, one end and no error", seed, ops, *before, *after, err)
+				if err := next.Check(); err != nil {
+					t.Fatalf("seed %d: after %+v, Check = %v, want no error", seed, ops, err)
+				}
+				if started && after.Consumer != before.Consumer {
+					t.Fatalf("seed %d: after %+v, the started job has the consumer %v, want %v", seed, ops, after.Consumer, before.Consumer)
+				}
+				if final && *after != *before {
+					t.Fatalf("seed %d: after %+v, the ended job is %+v, want %+v", seed, ops, *after, *before)
 				}
 				s = next
 			}

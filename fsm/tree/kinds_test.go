@@ -145,8 +145,14 @@ func TestOpMetadata(t *testing.T) {
 			for target := range Targets(op) {
 				named = append(named, string(target.Noun)+":"+target.Name())
 			}
-			if len(named) == 0 || Summary(op) == op.Kind() || !strings.HasPrefix(Summary(op), op.Kind()+" ") || Action(op) == "" {
-				t.Errorf("%T names %q, is the action %q and reads %q", op, named, Action(op), Summary(op))
+			if len(named) == 0 {
+				t.Errorf("%T has no targets, want at least one", op)
+			}
+			if !strings.HasPrefix(Summary(op), op.Kind()+" ") {
+				t.Errorf("%T has the summary %q, want %q and details", op, Summary(op), op.Kind())
+			}
+			if Action(op) == "" {
+				t.Errorf("%T has no action, want one", op)
 			}
 		}
 	}

@@ -130,11 +130,17 @@ func TestPopulateContents(t *testing.T) {
 			checkGenerationDeltas(t, s, next, allProviders, 0, 0, 0, 0, c.gain)
 			p, g := mustFind(t, next, "storage"), c.op.Providers[0]
 			equal(t, "used", used(t, next, "storage", "DISK_GB"), 10)
-			if g.Inventories != nil && p.InventoryChanged(*g.Inventories) ||
-				g.Traits != nil && p.TraitsChanged(*g.Traits) ||
-				g.Aggregates != nil && p.AggregatesChanged(*g.Aggregates) ||
-				g.Resources != nil && p.DevicesChanged(*g.Resources) {
-				t.Error("the content is not what was given")
+			if g.Inventories != nil && p.InventoryChanged(*g.Inventories) {
+				t.Errorf("got the inventories %+v, want %+v", p.r.inventories, *g.Inventories)
+			}
+			if g.Traits != nil && p.TraitsChanged(*g.Traits) {
+				t.Errorf("got the traits %v, want %v", p.r.traits, *g.Traits)
+			}
+			if g.Aggregates != nil && p.AggregatesChanged(*g.Aggregates) {
+				t.Errorf("got the aggregates %v, want %v", p.r.aggregates, *g.Aggregates)
+			}
+			if g.Resources != nil && p.DevicesChanged(*g.Resources) {
+				t.Errorf("got the devices %+v, want %+v", p.r.devices, *g.Resources)
 			}
 		})
 	}

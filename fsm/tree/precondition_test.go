@@ -46,9 +46,10 @@ func TestPreconditions(t *testing.T) {
 				return
 			}
 			var e *Error
-			if !errors.As(err, &e) || e.Code != CodeConflict || e.Op != -1 || len(e.Conflicts) != 1 {
-				t.Fatalf("refused with %s", describe(err))
+			if !errors.As(err, &e) || e.Code != CodeConflict || len(e.Conflicts) != 1 {
+				t.Fatalf("got %s, want one conflict", describe(err))
 			}
+			equal(t, "operation", e.Op, -1)
 			equal(t, "conflict", e.Conflicts[0], *c.want)
 			equal(t, "provider", e.Provider, c.want.Provider)
 			equal(t, "consumer", e.Consumer, c.want.Consumer)

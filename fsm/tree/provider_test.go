@@ -53,8 +53,10 @@ func TestCreateProvider(t *testing.T) {
 		p := mustFind(t, s, c.name)
 		equal(t, "root", p.Root().Name(), c.root)
 		parent, ok := p.Parent()
-		if p.IsRoot() != (c.parent == "") || ok == p.IsRoot() || ok && parent.Name() != c.parent {
-			t.Errorf("%s: parent is %v", c.name, ok)
+		equal(t, c.name+" is a root", p.IsRoot(), c.parent == "")
+		equal(t, c.name+" has a parent", ok, c.parent != "")
+		if ok {
+			equal(t, "parent of "+c.name, parent.Name(), c.parent)
 		}
 		equal(t, "number", p.Number(), uint32(i+1))
 		equal(t, "generation", p.Generation(), 0)

@@ -142,8 +142,11 @@ func TestStepsOfPopulate(t *testing.T) {
 				}
 				few, again, moved := perProvider(1000)
 				lots, againLots, movedLots := perProvider(5000)
-				if lots > few || movedLots > moved+1 || few > 10 || moved > 5 {
-					t.Errorf("steps a provider: %d of 1000, %d of 5000; to rearrange: %d and %d", few, lots, moved, movedLots)
+				if few > 10 || lots > few {
+					t.Errorf("steps to add a provider: got %d among 1000 and %d among 5000, want at most 10 and no increase", few, lots)
+				}
+				if moved > 5 || movedLots > moved+1 {
+					t.Errorf("steps to move a provider: got %d among 1000 and %d among 5000, want at most 5 and at most one more", moved, movedLots)
 				}
 				if again+againLots != 0 {
 					t.Errorf("the same again takes %d and %d steps", again, againLots)

@@ -43,7 +43,13 @@ func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
 	s = mustApply(t, s, Release{[]UUID{job, other}})
 	all := slices.Collect(s.Stopping())[0].Allocations
 	got := slices.Collect(mustApply(t, s, endTrain(JobCanceled)).Stopping())
-	if want := []StoppingJob{{other, 60}}; len(got) != 1 || !slices.Equal(got[0].Jobs, want) || len(all) < 2 || !slices.Equal(got[0].Allocations, all) {
-		t.Errorf("got %+v, want the jobs %+v with the allocations of both", got, want)
+	if len(got) != 1 {
+		t.Fatalf("got %+v, want one entry", got)
+	}
+	if want := []StoppingJob{{other, 60}}; !slices.Equal(got[0].Jobs, want) {
+		t.Errorf("got the jobs %+v, want %+v", got[0].Jobs, want)
+	}
+	if len(all) < 2 || !slices.Equal(got[0].Allocations, all) {
+		t.Errorf("got the allocations %+v, want those of both jobs, %+v", got[0].Allocations, all)
 	}
 }

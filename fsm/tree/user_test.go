@@ -102,9 +102,11 @@ func TestRemoveUserAndClaims(t *testing.T) {
 		}
 		_, valid := next.UserByToken(ann.Hash)
 		_, remembered := next.FindRevokedToken(ann.Hash)
-		if valid || !remembered || next.NumRevokedTokens() != 1 || next.NumConsumers() != want {
-			t.Errorf("release %v: valid %v, remembered %v of %d, %d consumers", release, valid, remembered, next.NumRevokedTokens(), next.NumConsumers())
-		}
+		prefix := fmt.Sprintf("release %t: ", release)
+		equal(t, prefix+"token is valid", valid, false)
+		equal(t, prefix+"token is remembered", remembered, true)
+		equal(t, prefix+"revoked tokens", next.NumRevokedTokens(), 1)
+		equal(t, prefix+"consumers", next.NumConsumers(), want)
 	}
 
 	s = mustApply(t, mustApply(t, s, RemoveUser{Name: "ann"}), RemoveUser{"ann", true})
