@@ -19,6 +19,9 @@ var distances = []time.Duration{0, 2 * time.Millisecond, 10 * time.Millisecond, 
 // distanceClients is enough clients to keep the cluster busy during a round trip.
 const distanceClients = 64
 
+// distanceProviders is the number of providers on which the clients claim.
+const distanceProviders = 100
+
 // measureDistance measures latencies with nodes in different sites, each client being next to its node.
 func measureDistance(ctx context.Context, w workload) (failed error) {
 	dir, err := os.MkdirTemp(w.dir, "")
@@ -34,7 +37,7 @@ func measureDistance(ctx context.Context, w workload) (failed error) {
 		return err
 	}
 	f := &forest{c: cluster.Client, aggregate: uuid.NewString()}
-	if err := f.grow(ctx, wideProviders); err != nil {
+	if err := f.grow(ctx, distanceProviders); err != nil {
 		return err
 	}
 	printHeader("round trip", "claim, at the leader", "claim, at another node", "linearizable read, at another", "stale read", fmt.Sprintf("small claims/s, %d clients", distanceClients))

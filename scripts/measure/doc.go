@@ -2,11 +2,8 @@
 // they kill, restart or add nodes.
 //
 //	go run ./scripts/measure failover       how long writes and locks stop when the leader is killed or paused; needs etcd in PATH
-//	go run ./scripts/measure handover       how long a GPU is idle between two jobs; needs etcd and etcdctl in PATH
-//	go run ./scripts/measure wide           changes of 10,000 and 20,000 consumers, and their effect on other writers
 //	go run ./scripts/measure watchers       1,000 watchers: the write rate that they follow, and their effect on others; needs etcd in PATH
 //	go run ./scripts/measure distance       latency with nodes in different sites
-//	go run ./scripts/measure overload       useful work at two and four times the capacity; needs root
 //	go run ./scripts/measure -providers 1000000 large
 //	                                        trees of ten with two consumers per provider: memory, claims, a search,
 //	                                        the cost of snapshots, a joining node, a restart; takes minutes

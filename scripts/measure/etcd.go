@@ -43,7 +43,7 @@ func startEtcd(ctx context.Context, w workload, program string) (*etcdCluster, e
 	}
 	c.start = func(i int) error {
 		endpoint := c.endpoints[i]
-		cmd := command(ctx, nil, program, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(dir, fmt.Sprint(i)),
+		cmd := exec.CommandContext(ctx, program, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(dir, fmt.Sprint(i)), //nolint:gosec // the program to measure
 			"--listen-client-urls", endpoint, "--advertise-client-urls", endpoint, "--listen-peer-urls", url(2*i+1),
 			"--initial-advertise-peer-urls", url(2*i+1), "--initial-cluster", strings.Join(peers, ","))
 		if err := cmd.Start(); err != nil {

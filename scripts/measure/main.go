@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/scripts/stage"
 )
 
@@ -23,11 +22,9 @@ type workload struct {
 	duration  time.Duration
 	kills     int
 	providers int
-	consumers int
 	watchers  int
 	gzip      bool
 	etcd      string
-	target    string
 }
 
 func main() {
@@ -46,21 +43,19 @@ func run() error {
 	flag.DurationVar(&w.duration, "duration", 5*time.Second, "how long large and watchers write at a time")
 	flag.IntVar(&w.kills, "kills", 50, "how many times failover kills or pauses each leader")
 	flag.IntVar(&w.providers, "providers", 100_000, "how many providers large has")
-	flag.IntVar(&w.consumers, "consumers", 10_000, "how many consumers wide changes at once")
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
 	flag.BoolVar(&w.gzip, "gzip", false, "whether the watchers of treenode ask for compression")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that failover and watchers compare with, or none")
-	flag.StringVar(&w.target, "target", "", "endpoints of a cluster that runs, for wide and overload; it is written to")
 	flag.Parse()
-	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "wide": measureWide, "watchers": measureWatchers, "distance": measureDistance, "handover": measureHandover, "overload": measureOverload}
+	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "watchers": measureWatchers, "distance": measureDistance}
 	names := flag.Args()
 	if len(names) == 0 {
 		names = []string{"failover"}
 	}
 	for _, name := range names {
 		if steps[name] == nil {
-			return fmt.Errorf("no workload %q: distance, failover, handover, large, overload, watchers or wide", name)
+			return fmt.Errorf("no workload %q: distance, failover, large or watchers", name)
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -71,11 +66,9 @@ func run() error {
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
 	w.dir = dir
-	if w.target == "" {
-		w.binary, err = stage.Program(ctx, w.binary, dir)
-		if err != nil {
-			return err
-		}
+	w.binary, err = stage.Program(ctx, w.binary, dir)
+	if err != nil {
+		return err
 	}
 	fmt.Printf("machine: %d cores, %s, %s\n", runtime.NumCPU(), cpuModel(), runtime.Version())
 	for _, name := range names {
@@ -116,16 +109,11 @@ func cpuModel() string {
 // start starts a cluster with one spare node. Its data is removed with the command's temporary
 // directory.
 func (w workload) start(ctx context.Context, args ...string) (*stage.Cluster, error) {
-	return w.startWith(ctx, nil, args...)
-}
-
-// startWith is like start, with options for the cluster's client.
-func (w workload) startWith(ctx context.Context, options []client.Option, args ...string) (*stage.Cluster, error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args, Client: options})
+	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args})
 }
 
 // residentKB returns a process's resident memory.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os/exec"
 	"slices"
 )
 
@@ -22,7 +23,7 @@ const (
 
 // etcdWatchers returns etcd's version and figures.
 func etcdWatchers(ctx context.Context, w workload) (version string, _ watchFigures, _ error) {
-	out, err := command(ctx, nil, w.etcd, "--version").Output()
+	out, err := exec.CommandContext(ctx, w.etcd, "--version").Output() //nolint:gosec // the program to measure
 	if err == nil {
 		_, err = fmt.Sscanf(string(out), "etcd Version: %s", &version)
 	}

@@ -59,7 +59,7 @@ func startWatcherProcess(ctx context.Context, store, only string, n int, endpoin
 	if err != nil {
 		return nil, err
 	}
-	cmd := command(ctx, nil, self, watcherProcessArg, store, only, strconv.Itoa(n), strings.Join(endpoints, ","))
+	cmd := exec.CommandContext(ctx, self, watcherProcessArg, store, only, strconv.Itoa(n), strings.Join(endpoints, ",")) //nolint:gosec // the program to measure
 	cmd.Stderr = os.Stderr
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()

@@ -172,11 +172,9 @@ func (f *farm) play(jobs []*workloadJob) {
 	}
 }
 
-// BenchmarkOrders compares the waits under both orders, in hours, as means over ten workloads. It also
-// prints the table of docs/reference/figures.md.
+// BenchmarkOrders compares the waits under both orders, in hours, as means over ten workloads.
 func BenchmarkOrders(b *testing.B) {
 	const workloads = 10
-	table := "| order | light users, mean | light users, longest | heavy users, mean | heavy users, longest |\n|---|---:|---:|---:|---:|\n"
 	for _, order := range []string{"arrival", "fair"} {
 		b.Run(order, func(b *testing.B) {
 			metrics := map[string]float64{}
@@ -203,9 +201,6 @@ func BenchmarkOrders(b *testing.B) {
 			for name, sum := range metrics {
 				b.ReportMetric(sum/workloads, name)
 			}
-			table += fmt.Sprintf("| `%s` | %.1f | %.1f | %.1f | %.1f |\n", order, metrics["light-mean"]/workloads,
-				metrics["light-longest"]/workloads, metrics["heavy-mean"]/workloads, metrics["heavy-longest"]/workloads)
 		})
 	}
-	fmt.Print(table)
 }
