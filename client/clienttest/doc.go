@@ -36,6 +36,7 @@
 //   - Tokens are not verified: a token is a user name, and admin may do everything.
 //     Without a token, /v1 treats the caller as admin; the Placement API requires one.
 //   - Timed and leased claims end only when the test calls Store.EndHolds.
+//   - There is no queue: waiters are served in any order, so a leader that resigns may lead again at once.
 //   - A Store does not accept batches, so that each fault applies to one call.
 //   - A request ID with a future timestamp is accepted, although a cluster rejects it.
 //   - This package links the server into the test binary. Package client does not

@@ -26,8 +26,11 @@ func (r *Replica) JoinEntry() (index, term uint64, err error) {
 	return latest.index, latest.term, nil
 }
 
-// IsJoinUndone reports whether the JoinEntry of a server that is not in the configuration can never be committed.
-// It relies only on committed entries, so a deposed leader cannot be wrong. If those do not tell, it returns false.
+// IsJoinUndone reports whether the entry that added a server has been replaced, and so can never be committed.
+// index and term are what JoinEntry returned on that server, which must be absent from the current configuration.
+//
+// The result depends only on committed entries, so it is correct even on a leader that has been deposed.
+// It is false if the committed entries do not show what became of the entry.
 func (r *Replica) IsJoinUndone(index, term uint64) bool {
 	committed := r.raft.CommitIndex()
 	var l raft.Log

@@ -163,3 +163,21 @@ func TestCodingAgentsPage(t *testing.T) {
 		l.expectStep(t, command, steps[i])
 	}
 }
+
+// Each job of the manual's pipeline reads its predecessors' results, although an edit gives it another copy.
+func TestPipelinePage(t *testing.T) {
+	t.Parallel()
+	l := newReaderLab(t)
+	l.must(t, "work", `treenode login <line
+		git init -q
+		ln -sf /bin/sh ../bin/python
+		echo 'echo data >$1' >prepare.py
+		echo 'echo $(cat $1) $TREENODE_EACH_SEED >$2' >train.py
+		echo 'cat $1/model-*.pt >$1/scores' >evaluate.py`)
+	for _, command := range pageCommands(t, "sweeps.md", "pipeline") {
+		l.must(t, "work", "echo edit >>notes; "+command)
+	}
+	if got, want := l.must(t, "work", "cat outputs/try-1/scores"), "data 1\ndata 2\ndata 3\n"; got != want {
+		t.Errorf("got the scores %q, want %q", got, want)
+	}
+}
