@@ -66,8 +66,14 @@ func TestRoundTrip(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%d providers, %s: Read() failed: %v", n, name, err)
 			}
-			if c.Header != h || c.Bytes != int64(len(b)) || c.Digest != hex.EncodeToString(digest[:]) || back.Digest() != digest || back.Index != v.Index {
-				t.Errorf("%d providers, %s: Read() = %+v and a state at index %d with digest %x; want header %+v, %d bytes, index %d and digest %x", n, name, c, back.Index, back.Digest(), h, len(b), v.Index, digest)
+			if c.Header != h || c.Bytes != int64(len(b)) {
+				t.Errorf("%d providers, %s: got the header %+v and %d bytes, want %+v and %d", n, name, c.Header, c.Bytes, h, len(b))
+			}
+			if c.Digest != hex.EncodeToString(digest[:]) {
+				t.Errorf("%d providers, %s: the archive has the digest %s, want %x", n, name, c.Digest, digest)
+			}
+			if back.Digest() != digest || back.Index != v.Index {
+				t.Errorf("%d providers, %s: got the state %x at index %d, want %x at %d", n, name, back.Digest(), back.Index, digest, v.Index)
 			}
 		}
 		if c, err := Verify(bytes.NewReader(b)); err != nil || c.Header != h || c.Bytes != int64(len(b)) {

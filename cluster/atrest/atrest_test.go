@@ -282,8 +282,10 @@ func TestFormattingHidesSecrets(t *testing.T) {
 	for _, v := range []any{k, *k, keys, *keys, NewRing(keys)} {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 			text := strings.ToLower(fmt.Sprintf(verb, v))
-			if strings.Contains(text, "ssss") || strings.Contains(text, "73737373") || strings.Contains(text, "115 115") || strings.Contains(text, "0x73, 0x73") {
-				t.Errorf("%T with %s: %s", v, verb, text)
+			for _, secret := range []string{"ssss", "73737373", "115 115", "0x73, 0x73"} {
+				if strings.Contains(text, secret) {
+					t.Errorf("%T with %s: got %s, want it without the key's bytes %q", v, verb, text, secret)
+				}
 			}
 		}
 	}

@@ -224,8 +224,11 @@ func TestRequestRecords(t *testing.T) {
 		t.Errorf("Verify() = %+v, want 7 changes and no gaps", r)
 	}
 	page, err := Search(t.Context(), dir, Query{User: "mallory", Limit: 10})
-	if err != nil || len(page.Records) != 3 || !reflect.DeepEqual(page.Records[0].Ops, request.Ops) || page.Records[0].Outcome != "forbidden" {
-		t.Errorf("Search() = %+v, %v; want 3 records, the first forbidden and with the ops %q", page, err, request.Ops)
+	if err != nil || len(page.Records) != 3 {
+		t.Fatalf("Search() = %+v, %v; want 3 records", page, err)
+	}
+	if got := page.Records[0]; !reflect.DeepEqual(got.Ops, request.Ops) || got.Outcome != "forbidden" {
+		t.Errorf("the first record has the ops %q and the outcome %s, want %q and forbidden", got.Ops, got.Outcome, request.Ops)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	if err != nil || len(files) == 0 {
@@ -253,8 +256,11 @@ func TestTargetsAreBounded(t *testing.T) {
 	r.addTargets(claim)
 	r.addTargets(tree.RemoveProvider{Provider: tree.ByName(strings.Repeat("x", 1<<20))})
 	line, _, err := appendLine(nil, lineHash{}, &r)
-	if err != nil || len(r.Targets) != maxTargets || r.More != 201-maxTargets || len(line) > maxLine/4 {
-		t.Errorf("%d targets, %d more, %d bytes, error %v", len(r.Targets), r.More, len(line), err)
+	if err != nil || len(line) > maxLine/4 {
+		t.Errorf("appendLine() = %d bytes, %v; want at most %d", len(line), err, maxLine/4)
+	}
+	if len(r.Targets) != maxTargets || r.More != 201-maxTargets {
+		t.Errorf("got %d targets and %d more, want %d and %d", len(r.Targets), r.More, maxTargets, 201-maxTargets)
 	}
 }
 
@@ -340,8 +346,11 @@ func TestRotation(t *testing.T) {
 	w.add(25, 60, 1)
 	w.close()
 	r := mustVerify(t, dir)
-	if r.Files != 3 || r.Last != 60 || r.After == "" || r.First < 2 {
-		t.Errorf("report %+v", r)
+	if r.Files != 3 || r.Last != 60 {
+		t.Errorf("got %d files up to entry %d, want 3 up to 60", r.Files, r.Last)
+	}
+	if r.After == "" || r.First < 2 {
+		t.Errorf("the log begins at entry %d after the hash %q, want a later entry than 1, and a hash", r.First, r.After)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	if err != nil || len(files) != 3 {
@@ -380,8 +389,11 @@ func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			have, err := Verify(dir)
-			if err != nil || have.Broken == nil || have.Broken.File != fileName(file) || have.Broken.Line != line {
-				t.Errorf("%s: broken %+v, error %v; want %s, line %d", what, have.Broken, err, fileName(file), line)
+			if err != nil || have.Broken == nil {
+				t.Fatalf("%s: Verify() = %+v, %v; want a broken chain", what, have, err)
+			}
+			if have.Broken.File != fileName(file) || have.Broken.Line != line {
+				t.Errorf("%s: the chain breaks at %+v, want %s, line %d", what, have.Broken, fileName(file), line)
 			}
 		}
 		for i, line := range lines {
@@ -408,8 +420,11 @@ func TestVerifyFindsTheFirstBrokenLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			have, err := Verify(dir)
-			if err != nil || have.Broken == nil || have.Broken.File != fileName(3) || have.Broken.Line != 1 {
-				t.Errorf("without file 2: %+v, %v", have.Broken, err)
+			if err != nil || have.Broken == nil {
+				t.Fatalf("without file 2: Verify() = %+v, %v; want a broken chain", have, err)
+			}
+			if have.Broken.File != fileName(3) || have.Broken.Line != 1 {
+				t.Errorf("without file 2: the chain breaks at %+v, want %s, line 1", have.Broken, fileName(3))
 			}
 		}
 		if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -443,8 +458,11 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	report, err := Verify(dir)
-	if err != nil || report.Broken == nil || report.Broken.Line != 4 || report.Broken.Reason != errBrokenChain.Error() {
-		t.Errorf("broken %+v, %v", report.Broken, err)
+	if err != nil || report.Broken == nil {
+		t.Fatalf("Verify() = %+v, %v; want a broken chain", report, err)
+	}
+	if report.Broken.Line != 4 || report.Broken.Reason != errBrokenChain.Error() {
+		t.Errorf("the chain breaks at %+v, want line 4 and the reason %q", report.Broken, errBrokenChain)
 	}
 	// If the whole chain is rewritten, comparing with another node reveals it.
 	other := t.TempDir()
@@ -471,8 +489,14 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 	}
 	a, b := mustVerify(t, dir), mustVerify(t, other)
 	c, err := Compare(a, b)
-	if err != nil || c.Difference == nil || c.Difference.Index != 2 || c.Difference.A.User != "somebody-else" || c.Difference.B.User != "user" {
-		t.Errorf("comparison %+v, %v", c, err)
+	if err != nil || c.Difference == nil {
+		t.Fatalf("Compare() = %+v, %v; want a difference", c, err)
+	}
+	if c.Difference.Index != 2 {
+		t.Errorf("the logs differ at index %d, want 2", c.Difference.Index)
+	}
+	if d := c.Difference; d.A.User != "somebody-else" || d.B.User != "user" {
+		t.Errorf("got the users %q and %q, want somebody-else and user", d.A.User, d.B.User)
 	}
 }
 
@@ -635,8 +659,13 @@ func FuzzLines(f *testing.F) {
 		if broken == nil && err != nil {
 			t.Errorf("a chain that is whole has no end: %v", err)
 		}
-		if broken == nil && walked.started && (end.size+end.torn != int64(len(b)) || end.last != walked.last) {
-			t.Errorf("the end is %+v, the chain's %+v", end, walked)
+		if broken == nil && walked.started {
+			if got := end.size + end.torn; got != int64(len(b)) {
+				t.Errorf("the end accounts for %d bytes, want %d", got, len(b))
+			}
+			if end.last != walked.last {
+				t.Errorf("the end is %+v, want that of the chain, %+v", end.last, walked.last)
+			}
 		}
 	})
 }

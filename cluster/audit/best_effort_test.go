@@ -73,7 +73,13 @@ func TestSpare(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := mustVerify(t, dir)
-	if len(r.Gaps) != 2 || r.Gaps[0] != [2]uint64{1, 5} || r.Gaps[1][1] != 20 || r.Changes != 22-5-int(r.Gaps[1][1]-r.Gaps[1][0]+1) { //nolint:gosec // small
-		t.Errorf("report %+v", r)
+	if len(r.Gaps) != 2 {
+		t.Fatalf("got the gaps %v, want two", r.Gaps)
+	}
+	if r.Gaps[0] != [2]uint64{1, 5} || r.Gaps[1][1] != 20 {
+		t.Errorf("got the gaps %v, want one from 1 to 5, and one up to 20", r.Gaps)
+	}
+	if want := 22 - 5 - int(r.Gaps[1][1]-r.Gaps[1][0]+1); r.Changes != want {
+		t.Errorf("got %d changes, want %d", r.Changes, want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -37,15 +38,11 @@ type fakeVoter struct {
 
 func newFakeCluster(digests ...byte) *fakeCluster {
 	cluster := &fakeCluster{}
-	tie := time.Minute // a slow voter must not count as down
-	if slices.Contains(digests, 0) {
-		tie = 10 * time.Millisecond
-	}
 	for i, digest := range digests {
 		v := &fakeVoter{cluster: cluster, digest: digest, halted: make(chan *Divergence, 1)}
 		v.Checker = New(Config{
 			Replica: v, Self: fmt.Sprint(i), Log: hclog.NewNullLogger(), Call: cluster.call, Write: cluster.write,
-			Observe: func(event.Event) {}, Tie: tie,
+			Observe: func(event.Event) {}, Tie: 5 * time.Second,
 		})
 		cluster.all = append(cluster.all, v)
 	}
@@ -106,24 +103,34 @@ func TestCheckpointHaltsDivergentVoters(t *testing.T) {
 		{"all differ", []byte{1, 2, 3}, []int{0, 1, 2}, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			cluster := newFakeCluster(c.digests...)
-			made, err := cluster.all[0].Checkpoint(t.Context())
-			var d *Divergence
-			if c.agreed == 0 && !errors.As(err, &d) || c.agreed != 0 && (err != nil || made.Digest != Digest{c.agreed}) {
-				t.Errorf("the checkpoint is %+v, %v", made, err)
-			}
-			for i, v := range cluster.all {
-				if !slices.Contains(c.halt, i) {
-					if len(v.halted) > 0 {
-						t.Errorf("voter %d halts: %+v", i, <-v.halted)
+			synctest.Test(t, func(t *testing.T) {
+				cluster := newFakeCluster(c.digests...)
+				made, err := cluster.all[0].Checkpoint(t.Context())
+				var d *Divergence
+				if c.agreed == 0 {
+					if !errors.As(err, &d) {
+						t.Errorf("Checkpoint() = %+v, %v; want a Divergence", made, err)
 					}
-					continue
+				} else if want := (Digest{c.agreed}); err != nil || made.Digest != want {
+					t.Errorf("Checkpoint() = %+v, %v; want the digest %v", made, err, want)
 				}
-				if halted := <-v.halted; halted.Own != (Digest{v.digest}) || halted.Agreed != (Digest{c.agreed}) || c.agreed == 0 && len(halted.Voters) != len(c.halt) {
-					t.Errorf("voter %d halts with %+v", i, halted)
+				synctest.Wait()
+				for i, v := range cluster.all {
+					if !slices.Contains(c.halt, i) {
+						if len(v.halted) > 0 {
+							t.Errorf("voter %d halts: %+v", i, <-v.halted)
+						}
+						continue
+					}
+					halted := <-v.halted
+					if halted.Own != (Digest{v.digest}) || halted.Agreed != (Digest{c.agreed}) {
+						t.Errorf("voter %d halts with %+v, want its own digest %v and the agreed one %v", i, halted, Digest{v.digest}, Digest{c.agreed})
+					}
+					if c.agreed == 0 && len(halted.Voters) != len(c.halt) {
+						t.Errorf("voter %d reports the digests of %d voters, want %d", i, len(halted.Voters), len(c.halt))
+					}
 				}
-			}
+			})
 		})
 	}
 }

@@ -41,8 +41,11 @@ func TestBeginAnewResumesAfterCrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		now, err := Open(dir, "n1")
-		if err != nil || now.RaftID() != next.RaftID() || !now.Joining || now.ClusterID != "" {
-			t.Errorf("after %d files: it is %+v, %v", moved, now, err)
+		if err != nil || now.RaftID() != next.RaftID() {
+			t.Errorf("after %d files: Open() = %+v, %v; want the server %s", moved, now, err, next.RaftID())
+		}
+		if !now.Joining || now.ClusterID != "" {
+			t.Errorf("after %d files: got %+v, want a joining server without a cluster", moved, now)
 		}
 		if kept, err := Read(to, "n1"); err != nil || kept.RaftID() != old.RaftID() {
 			t.Errorf("after %d files: %+v is kept, %v", moved, kept, err)

@@ -52,8 +52,14 @@ func TestKillsAtArmedPoint(t *testing.T) {
 		if err := cmd.Wait(); !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 			t.Fatalf("the child ended with %v, want SIGKILL; stderr: %s", err, &stderr)
 		}
-		if !armLate && passed != 2 || armLate && passed < 12 || !strings.Contains(stderr.String(), "failpoint: apply-before") {
-			t.Errorf("killed after it passed %d times, armed later: %v, and said %q", passed, armLate, &stderr)
+		if !armLate && passed != 2 {
+			t.Errorf("armed at its start, the child passed %d times, want 2", passed)
+		}
+		if armLate && passed < 12 {
+			t.Errorf("armed later, the child passed %d times, want at least 12", passed)
+		}
+		if want := "failpoint: apply-before"; !strings.Contains(stderr.String(), want) {
+			t.Errorf("the child printed %q, want %q", &stderr, want)
 		}
 	}
 }

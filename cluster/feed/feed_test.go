@@ -36,8 +36,12 @@ func TestResumeHasNoGapsOrDuplicates(t *testing.T) {
 	f.Add(newEntry(t, 11, 1))
 	f.Add(Entry{Index: 12}) // changed nothing
 	f.Add(newEntry(t, 13, 1))
-	if p, err := f.After(10); err != nil || len(p.Entries) != 0 || p.Reached != 10 || p.More == nil {
-		t.Errorf("before it is reached: %+v, %v", p, err)
+	early, err := f.After(10)
+	if err != nil || len(early.Entries) != 0 {
+		t.Errorf("After(10) = %+v, %v; want no entries before their index is reached", early, err)
+	}
+	if early.Reached != 10 || early.More == nil {
+		t.Errorf("After(10) = %+v, want the index 10 and a channel to wait on", early)
 	}
 	p, _ := f.After(10)
 	f.Reach(12)

@@ -34,8 +34,11 @@ func TestNetworkFaultWithStaggeredHeartbeats(t *testing.T) {
 				apply(tree.SetPulses{Pulses: changes})
 			}
 		}
-		if summary.Hosts != c.dead || summary.Of != c.hosts || summary.InService != (c.silent == 0) || summary.Since.IsZero() {
-			t.Errorf("of %d hosts %d are gone, and this is told: %+v", c.hosts, c.dead, summary)
+		if summary.Hosts != c.dead || summary.Of != c.hosts {
+			t.Errorf("the summary counts %d of %d hosts, want %d of %d", summary.Hosts, summary.Of, c.dead, c.hosts)
+		}
+		if want := c.silent == 0; summary.InService != want || summary.Since.IsZero() {
+			t.Errorf("got the summary %+v, want InService %t and a time", summary, want)
 		}
 		silent := 0
 		for p := range s.Pulses() {

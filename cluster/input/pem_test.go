@@ -50,8 +50,11 @@ func TestCertificates(t *testing.T) {
 		"text around them": "# BEGIN of our CAs\n# the front-end certificate\nsubject=CN = a\n" + a + "M\xfcller -- the end of a, and b\n---\n" + b + "# END\n",
 	} {
 		all, err := input.Certificates("f", []byte(content))
-		if err != nil || len(all) != 2 || all[0].Subject.CommonName != "a" || all[1].Subject.CommonName != "b" {
-			t.Errorf("%s: %d certificates, %v", name, len(all), err)
+		if err != nil || len(all) != 2 {
+			t.Fatalf("%s: got %d certificates, %v; want 2", name, len(all), err)
+		}
+		if all[0].Subject.CommonName != "a" || all[1].Subject.CommonName != "b" {
+			t.Errorf("%s: got the subjects %v and %v, want a and b", name, all[0].Subject, all[1].Subject)
 		}
 	}
 }

@@ -50,8 +50,13 @@ func TestPlaces(t *testing.T) {
 	}
 	serve := func(when string, want *Place) {
 		t.Helper()
-		if turns := q.Serve(state, 1, now); len(turns) > 1 || (len(turns) == 1) != (want != nil) || want != nil && turns[0].Place != want {
-			t.Fatalf("%s: turns %+v, want %+v", when, turns, want)
+		turns := q.Serve(state, 1, now)
+		if want == nil {
+			if len(turns) != 0 {
+				t.Fatalf("%s: got the turns %+v, want none", when, turns)
+			}
+		} else if len(turns) != 1 || turns[0].Place != want {
+			t.Fatalf("%s: got the turns %+v, want one for %+v", when, turns, want)
 		}
 	}
 	second, first := join(2), join(1)

@@ -102,8 +102,11 @@ func (h *history) checkReplay(node *cluster.Node, name string, w *write, origina
 		h.checkError(name, err)
 		return
 	}
-	if !result.Replayed || result.Index != original.Index || result.Revision != original.Revision || result.Refused != nil {
-		h.t.Errorf("%v: %s answers again with %+v", w, name, result)
+	if !result.Replayed || result.Refused != nil {
+		h.t.Errorf("%v: the retry at %s got %+v, want a replayed success", w, name, result)
+	}
+	if result.Index != original.Index || result.Revision != original.Revision {
+		h.t.Errorf("%v: the retry at %s got the index %d and the revision %d, want %d and %d", w, name, result.Index, result.Revision, original.Index, original.Revision)
 	}
 }
 

@@ -218,8 +218,12 @@ func TestLostResponseThenOutage(t *testing.T) {
 			}, nil, client.WithTimeout(2*time.Second))
 			defer c.Close()
 			_, err := c.ClaimInTurn(s.t.Context(), gpus(1), wait, nil)
-			if outlastsOutage := wait == time.Minute; outlastsOutage && err != nil || !outlastsOutage && !client.IsUnknown(err) {
-				s.t.Errorf("waiting for %v: %v", wait, err)
+			outlastsOutage := wait == time.Minute
+			if outlastsOutage && err != nil {
+				s.t.Errorf("waiting for %v: got %v, want the claim", wait, err)
+			}
+			if !outlastsOutage && !client.IsUnknown(err) {
+				s.t.Errorf("waiting for %v: got %v, want an unknown outcome", wait, err)
 			}
 			s.wantClaims(1)
 		})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -147,8 +148,7 @@ func (h *history) checkWatchers(all []*watcher) (changes, relists int) {
 					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v, which nobody wrote, or again", number, s.from, s.to, s.changes[i])
 				case i >= len(s.changes):
 					h.t.Errorf("watcher %d, from index %d to %d: was not told of %v", number, s.from, s.to, want[i])
-				case s.changes[i].id != want[i].command.RequestID || s.changes[i].index != want[i].index || s.changes[i].revision != want[i].revision ||
-					!slices.Equal(s.changes[i].totals, []int64{want[i].value}):
+				case !reflect.DeepEqual(s.changes[i], change{want[i].index, want[i].revision, want[i].command.RequestID, []int64{want[i].value}}):
 					h.t.Errorf("watcher %d, from index %d to %d: was told of %+v in place of %v", number, s.from, s.to, s.changes[i], want[i])
 				default:
 					continue

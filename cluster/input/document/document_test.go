@@ -3,6 +3,7 @@ package document_test
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -48,11 +49,13 @@ func TestStringsStayAsTyped(t *testing.T) {
 // An empty value keeps the default. Only brackets mean "none".
 func TestEmptyIsDefault(t *testing.T) {
 	s := settings{Name: "n", Words: []string{"w"}, On: true, Count: 3}
-	if err := read(t, "name:\nwords:\n# - a\non: ~\ncount: null\n", &s); err != nil || s.Name != "n" || len(s.Words) != 1 || !s.On || s.Count != 3 {
-		t.Errorf("empty values gave %+v, %v; want the defaults unchanged", s, err)
+	want := settings{Name: "n", Words: []string{"w"}, On: true, Count: 3}
+	if err := read(t, "name:\nwords:\n# - a\non: ~\ncount: null\n", &s); err != nil || !reflect.DeepEqual(s, want) {
+		t.Errorf("empty values gave %+v, %v; want the defaults, %+v", s, err, want)
 	}
-	if err := read(t, "name: \"\"\nwords: []\n", &s); err != nil || s.Name != "" || len(s.Words) != 0 || s.Words == nil {
-		t.Errorf("an empty string and list gave %+v, %v; want no name, and an empty list that is not nil", s, err)
+	want.Name, want.Words = "", []string{}
+	if err := read(t, "name: \"\"\nwords: []\n", &s); err != nil || !reflect.DeepEqual(s, want) {
+		t.Errorf("an empty string and list gave %#v, %v; want %#v", s, err, want)
 	}
 	for _, text := range []string{"", "# nothing\n", "---\n", "null", "---\n---\n# end\n"} {
 		if v, err := document.Read("f", []byte(text)); err != nil || !v.Empty() || v.Into(&s) != nil {
@@ -132,8 +135,9 @@ func TestRequiredFields(t *testing.T) {
 func TestJSON(t *testing.T) {
 	s := settings{}
 	text := "\ufeff{\r\n\t\"name\": \"rack \\ud83d\\ude80 \\/ \\\\u00e4\",\r\n\t\"count\": 7, \"on\": false, \"ratio\": 1.50, \"words\": [\"\\u00e4\"]}"
-	if err := read(t, text, &s); err != nil || s.Name != `rack 🚀 / \u00e4` || s.Count != 7 || s.Ratio != 1.5 || s.Words[0] != "ä" {
-		t.Errorf("read %+v, %v; want the name %q, count 7, ratio 1.5 and the word ä", s, err, `rack 🚀 / \u00e4`)
+	want := settings{Name: `rack 🚀 / \u00e4`, Count: 7, Ratio: 1.5, Words: []string{"ä"}}
+	if err := read(t, text, &s); err != nil || !reflect.DeepEqual(s, want) {
+		t.Errorf("read %+v, %v; want %+v", s, err, want)
 	}
 	for text, want := range map[string]string{
 		"{\"name\": \"a\",\n \"name\": \"b\"}":   `f.yaml:2: key "name" is given twice`,
@@ -160,8 +164,9 @@ func TestPlace(t *testing.T) {
 func TestMerge(t *testing.T) {
 	var all []settings
 	text := "- &first\n  name: a\n  user: u\n- <<: *first\n  name: b\n- <<: [*first, {on: yes}]\n"
-	if err := read(t, text, &all); err != nil || len(all) != 3 || all[1].Name != "b" || all[1].User != "u" || !all[2].On {
-		t.Errorf("read %+v, %v; want 3 entries, the second with name b and user u, the third on", all, err)
+	want := []settings{{Name: "a", User: "u"}, {Name: "b", User: "u"}, {Name: "a", User: "u", On: true}}
+	if err := read(t, text, &all); err != nil || !reflect.DeepEqual(all, want) {
+		t.Errorf("read %+v, %v; want %+v", all, err, want)
 	}
 	if err := read(t, "- name: a\n- count: x\n", &all); err == nil || !strings.HasPrefix(err.Error(), "f.yaml:2: entry 2: count: ") {
 		t.Errorf("got error %v, want one about count in entry 2 at f.yaml:2", err)

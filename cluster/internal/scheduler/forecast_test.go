@@ -272,8 +272,11 @@ func TestForecastEndsAfterATime(t *testing.T) {
 	sim := f.scheduler.Simulate(f.input())
 	sim.EndAfter(until)
 	got := sim.Run(func() bool { return false })
-	if got.Start(next) != until || got.Start(last) != 0 || !got.Reaches(until+hour) || got.Reaches(until+2*hour) {
-		t.Errorf("got the starts %d and %d and the reach %d; want %d, none, and an hour later", got.Start(next), got.Start(last), got.reach, until)
+	if got.Start(next) != until || got.Start(last) != 0 {
+		t.Errorf("got the starts %d and %d, want %d and none", got.Start(next), got.Start(last), until)
+	}
+	if !got.Reaches(until+hour) || got.Reaches(until+2*hour) {
+		t.Errorf("got the reach %d, want an hour after %d", got.reach, until)
 	}
 }
 

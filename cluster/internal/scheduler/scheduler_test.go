@@ -101,8 +101,12 @@ func TestLimitDelaysNobody(t *testing.T) {
 	f.want("who is served", f.serve(), "a -more than the limit other")
 	last := f.join("last", 1, project("q"))
 	f.want("while all is taken", f.serve(), "")
-	if w := f.status(limited); w.Cause != ForLimit || w.Limit == nil || w.Limit.Limit != 1 || !w.Machine.IsZero() {
-		t.Errorf("the limited one waits for %+v", w)
+	wait := f.status(limited)
+	if wait.Cause != ForLimit || !wait.Machine.IsZero() {
+		t.Errorf("the limited claim waits for %+v, want a limit and no machine", wait)
+	}
+	if wait.Limit == nil || wait.Limit.Limit != 1 {
+		t.Errorf("the limited claim waits for the limit %+v, want one of 1", wait.Limit)
 	}
 	if w := f.status(last); w.Cause != ForRoom || w.Ahead != 0 || w.Machine.IsZero() {
 		t.Errorf("the last one waits for %+v", w)

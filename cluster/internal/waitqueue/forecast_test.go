@@ -39,8 +39,11 @@ func TestResponseAndListAgree(t *testing.T) {
 		}
 		for i, v := range []*visitor{ann, bob} {
 			want := holder.end() + hours(int64(i))
-			if v.last.Start != want || v.last.Ahead != i || items[i].Start != want || items[i].User != v.user {
-				t.Errorf("%s is told %+v and listed as %+v; want the start %d and %d ahead", v.user, v.last, items[i], want, i)
+			if v.last.Start != want || v.last.Ahead != i {
+				t.Errorf("%s got the response %+v, want the start %d and %d ahead", v.user, v.last, want, i)
+			}
+			if items[i].Start != want || items[i].User != v.user {
+				t.Errorf("item %d is %+v, want the start %d and the user %s", i, items[i], want, v.user)
 			}
 		}
 	})
@@ -106,8 +109,11 @@ func TestListHasAllOfTheViewersClaims(t *testing.T) {
 		_, ann, _ := timedLine(t)
 		(&visitor{rig: ann.rig, user: "cyd", gpus: 1}).want(false, "behind bob")
 		items, total, err := ann.queue.List(t.Context(), Selection{Limit: 1, Viewer: Owner{User: "cyd"}})
-		if err != nil || total != 3 || len(items) != 2 || items[1].User != "cyd" || items[1].Position != 3 {
-			t.Errorf("got %+v of %d, %v; want the first claim, and cyd's as the third of 3", items, total, err)
+		if err != nil || total != 3 || len(items) != 2 {
+			t.Fatalf("List() = %+v of %d, %v; want 2 of 3", items, total, err)
+		}
+		if items[1].User != "cyd" || items[1].Position != 3 {
+			t.Errorf("the second item is %+v, want cyd's at position 3", items[1])
 		}
 	})
 }
