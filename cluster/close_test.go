@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -15,18 +13,19 @@ import (
 )
 
 // If a node closes while committed entries are queued for a busy state machine, Raft never completes
-// their futures. The callers must still return, and no goroutine may leak.
+// their futures. The callers must still return, and simulate checks that no goroutine leaks.
 func TestCloseCompletesPendingProposals(t *testing.T) {
 	for name, last := range map[string]func(context.Context, *testNode) error{
 		"a checkpoint": func(ctx context.Context, n *testNode) error { _, err := n.Checkpoint(ctx); return err },
 		"a removal":    func(ctx context.Context, n *testNode) error { return n.RemoveMember(ctx, "n2") },
 	} {
-		t.Run(name, func(t *testing.T) { testCloseCompletes(t, last) })
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T) { testCloseCompletes(t, last) })
+		})
 	}
 }
 
 func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) error) {
-	before := goroutines()
 	reached, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	nodes := newNodes(t, 2, func(c *cluster.Config) {
@@ -104,27 +103,4 @@ func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) erro
 	if err := <-closed; err != nil {
 		t.Error(err)
 	}
-	await(t, "no goroutine of the node is left", func(context.Context) error {
-		var left []string
-		for id, stack := range goroutines() {
-			if _, old := before[id]; !old && strings.Contains(stack, "treenode/cluster.(*") {
-				left = append(left, stack)
-			}
-		}
-		if len(left) > 0 {
-			return fmt.Errorf("%d are:\n%s", len(left), strings.Join(left, "\n\n"))
-		}
-		return nil
-	})
-}
-
-// goroutines returns the stacks of all goroutines by their ids.
-func goroutines() map[string]string {
-	b := make([]byte, 16<<20)
-	all := map[string]string{}
-	for stack := range strings.SplitSeq(string(b[:runtime.Stack(b, true)]), "\n\n") {
-		id, _, _ := strings.Cut(strings.TrimPrefix(stack, "goroutine "), " ")
-		all[id] = stack
-	}
-	return all
 }

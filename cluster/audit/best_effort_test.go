@@ -4,82 +4,81 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A best-effort audit log resumes once it can be written again, and records the
 // missing entries as a gap.
 func TestSpare(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "audit")
-	if err := os.WriteFile(dir, nil, 0o600); err != nil { // blocks the directory
-		t.Fatal(err)
-	}
-	statuses := make(chan error, 100)
-	awaitStatus := func(failed bool) {
-		t.Helper()
-		for {
-			select {
-			case err := <-statuses:
-				if (err != nil) == failed {
-					return
+	synctest.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "audit")
+		if err := os.WriteFile(dir, nil, 0o600); err != nil { // blocks the directory
+			t.Fatal(err)
+		}
+		statuses := make(chan error, 100)
+		awaitStatus := func(failed bool) {
+			t.Helper()
+			for {
+				select {
+				case err := <-statuses:
+					if (err != nil) == failed {
+						return
+					}
+				case <-time.After(testTimeout):
+					t.Fatal("nothing is told")
 				}
-			case <-time.After(testTimeout):
-				t.Fatal("nothing is told")
 			}
 		}
-	}
-	s := OpenSpare(dir, Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1, Files: 100, Stall: testTimeout},
-		func(err error) { statuses <- err })
-	add := func(from, to uint64) {
-		t.Helper()
-		for i := from; i <= to; i++ {
-			if err := s.Add(testEntry(t, i, 1)); err != nil {
+		s := OpenSpare(dir, Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1, Files: 100, Stall: testTimeout},
+			func(err error) { statuses <- err })
+		add := func(from, to uint64) {
+			t.Helper()
+			for i := from; i <= to; i++ {
+				if err := s.Add(testEntry(t, i, 1)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := s.Sync(to); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := s.Sync(to); err != nil {
+		awaitStatus(true)
+		add(1, 5)
+		if err := s.Flush(); err == nil {
+			t.Error("Flush succeeded while the log cannot be written, want an error")
+		}
+		if err := os.Remove(dir); err != nil {
 			t.Fatal(err)
 		}
-	}
-	awaitStatus(true)
-	add(1, 5)
-	if err := s.Flush(); err == nil {
-		t.Error("Flush succeeded while the log cannot be written, want an error")
-	}
-	if err := os.Remove(dir); err != nil {
-		t.Fatal(err)
-	}
-	awaitStatus(false)
-	if err := s.Flush(); err != nil {
-		t.Errorf("Flush after the repair: got %v, want success without a further entry", err)
-	}
-	add(6, 7)
-	next := filepath.Join(dir, fileName(4)) // each entry gets its own file
-	if err := os.Mkdir(next, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	add(8, 20)
-	awaitStatus(true)
-	if err := os.Remove(next); err != nil {
-		t.Fatal(err)
-	}
-	awaitStatus(false)
-	add(21, 22)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	r := mustVerify(t, dir)
-	if len(r.Gaps) != 2 {
-		t.Fatalf("got the gaps %v, want two", r.Gaps)
-	}
-	if r.Gaps[0] != [2]uint64{1, 5} || r.Gaps[1][1] != 20 {
-		t.Errorf("got the gaps %v, want one from 1 to 5, and one up to 20", r.Gaps)
-	}
-	if want := 22 - 5 - int(r.Gaps[1][1]-r.Gaps[1][0]+1); r.Changes != want {
-		t.Errorf("got %d changes, want %d", r.Changes, want)
-	}
+		awaitStatus(false)
+		if err := s.Flush(); err != nil {
+			t.Errorf("Flush after the repair: got %v, want success without a further entry", err)
+		}
+		add(6, 7)
+		next := filepath.Join(dir, fileName(4)) // each entry gets its own file
+		if err := os.Mkdir(next, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		add(8, 20)
+		awaitStatus(true)
+		if err := os.Remove(next); err != nil {
+			t.Fatal(err)
+		}
+		awaitStatus(false)
+		add(21, 22)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		r := mustVerify(t, dir)
+		if len(r.Gaps) != 2 {
+			t.Fatalf("got the gaps %v, want two", r.Gaps)
+		}
+		if r.Gaps[0] != [2]uint64{1, 5} || r.Gaps[1][1] != 20 {
+			t.Errorf("got the gaps %v, want one from 1 to 5, and one up to 20", r.Gaps)
+		}
+		if want := 22 - 5 - int(r.Gaps[1][1]-r.Gaps[1][0]+1); r.Changes != want {
+			t.Errorf("got %d changes, want %d", r.Changes, want)
+		}
+	})
 }

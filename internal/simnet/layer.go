@@ -24,6 +24,9 @@ func (e *endpoint) Raft() raft.StreamLayer { return &layer{endpoint: e, done: ma
 
 func (l *layer) Addr() net.Addr { return address(l.addr) }
 
+// NamesPeers implements peer.NamesPeers.
+func (l *layer) NamesPeers() bool { return l.name != "" }
+
 func (l *layer) Close() error {
 	l.closing.Do(func() { close(l.done) })
 	return nil
@@ -62,6 +65,7 @@ func (l *layer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 		return nil, errRefused
 	}
 	near, far := connect(l.network, l.addr, to)
+	far.dialer = l.name
 	select {
 	case other.accepted <- far:
 	default:

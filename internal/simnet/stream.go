@@ -125,7 +125,11 @@ func (w *pipe) tryRead(b []byte) (n int, wait time.Duration, changed <-chan stru
 type stream struct {
 	in, out *pipe
 	closing sync.Once
+	dialer  string // of an accepted Raft stream: the authenticated node ID, or empty
 }
+
+// PeerName implements peer.NamedStream.
+func (s *stream) PeerName() string { return s.dialer }
 
 func connect(n *Network, from, to string) (*stream, *stream) {
 	there, back := newPipe(n, from, to), newPipe(n, to, from)
