@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/propose"
+	"github.com/treenode/treenode/cluster/witness"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -48,6 +49,21 @@ func HideCopy(dir string) {
 		record.Traces, err = datadir.Look(dir)
 	}
 	if err == nil {
+		err = record.Save(dir)
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+
+// RevealCopy makes a directory look like a copy, also if the file system cannot tell: its birth times are
+// coarse, and only Linux reports them.
+func RevealCopy(dir string) {
+	record, err := datadir.ReadSeat(dir)
+	if err == nil {
+		for name, trace := range record.Traces {
+			record.Traces[name] = witness.Trace{Inode: trace.Inode + 1}
+		}
 		err = record.Save(dir)
 	}
 	if err != nil {

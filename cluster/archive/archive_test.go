@@ -14,7 +14,6 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // testView returns a state with the given number of providers, and remembered
@@ -84,7 +83,6 @@ func TestRoundTrip(t *testing.T) {
 
 // Truncation at any length, and a change to any byte, are detected.
 func TestCorruptionDetected(t *testing.T) {
-	slowtest.Skip(t)
 	b, _ := archiveOf(t, testView(t, 3))
 	tried := 0
 	expectRejected := func(what string, b []byte) {
@@ -175,7 +173,6 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 }
 
 func TestIOErrorsAreNotCorruption(t *testing.T) {
-	slowtest.Skip(t)
 	v := testView(t, 3)
 	b, h := archiveOf(t, v)
 	for n := 0; n < len(b); n += 29 {

@@ -5,15 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // No flipped bit in node.json changes the identity undetected, even in the
 // checksum's key. A file from the first version, which has no checksum, is
 // accepted.
 func TestIdentityDetectsBitFlips(t *testing.T) {
-	slowtest.Skip(t)
 	dir := t.TempDir()
 	id := Identity{Format: FormatPlain, NodeID: "n1", Instance: "113bb8ca", ClusterID: "9f984de7", PledgedTo: "10.1.2.3:8779", Logged: true}
 	if err := id.Save(dir); err != nil {
@@ -50,5 +47,28 @@ func TestIdentityDetectsBitFlips(t *testing.T) {
 	first := `{"format": 1, "node_id": "n1", "instance": "113bb8ca", "logged": true}`
 	if _, err := read([]byte(first)); err != nil {
 		t.Error(err)
+	}
+}
+
+// A directory with data but no identity must not become a new, empty server.
+func TestOpenRefusesDataWithoutIdentity(t *testing.T) {
+	for _, name := range []string{BoltFile, WALDir, SnapshotDir, FoundingDir} {
+		dir := t.TempDir()
+		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if id, err := Open(dir, "n1"); err == nil {
+			t.Errorf("with %s: Open() = %+v, want an error", name, id)
+		}
+	}
+}
+
+func TestCheckNoticesAnotherServer(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := Open(dir, "n1"); err != nil {
+		t.Fatal(err)
+	}
+	if err := Check(dir, "n1", "n1@former"); DamageIn(err) == nil {
+		t.Errorf("Check() = %v, want corruption", err)
 	}
 }

@@ -2,6 +2,8 @@ package datadir
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -40,5 +42,26 @@ func TestClusterIDDuringChange(t *testing.T) {
 	})
 	if after := owner.ClusterID(); err != nil || during != "old" || after != "new" {
 		t.Errorf("got %q during the change and %q after it (%v), want old and new", during, after, err)
+	}
+}
+
+// A change of the identity counts only once it is on disk.
+func TestOwnerChangesAreDurable(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	before := Identity{Format: FormatPlain, Instance: "a", Joining: true}
+	o := NewOwner(dir, before)
+	pledge := func(id *Identity) error {
+		id.ClusterID = "c"
+		return nil
+	}
+	if err := o.Change(pledge); err == nil || o.Identity() != before || o.ClusterID() != "" {
+		t.Errorf("without a directory: got %+v, %v; want no change, and an error", o.Identity(), err)
+	}
+	if err := errors.Join(os.Mkdir(dir, 0o700), o.Change(pledge), o.Settle()); err != nil {
+		t.Fatal(err)
+	}
+	want := Identity{Format: FormatPlain, Instance: "a", ClusterID: "c"}
+	if got, err := ReadAny(dir); err != nil || got != want {
+		t.Errorf("ReadAny() = %+v, %v; want %+v", got, err, want)
 	}
 }

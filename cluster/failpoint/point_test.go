@@ -12,12 +12,10 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cluster/failpoint"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Every point is listed in All, documents its guarantee, and is used in the code.
 func TestPointsAreListedDocumentedAndUsed(t *testing.T) {
-	slowtest.Skip(t)
 	f, err := parser.ParseFile(token.NewFileSet(), "point.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // newEntry returns an entry that changed something.
@@ -63,7 +62,6 @@ func TestResumeHasNoGapsOrDuplicates(t *testing.T) {
 }
 
 func TestPagination(t *testing.T) {
-	slowtest.Skip(t)
 	f, cursor, seen := New(0), uint64(0), 0
 	for i := range uint64(3*maxPageEntries + 5) {
 		f.Add(newEntry(t, 2*(i+1), 1))

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -21,7 +23,8 @@ type fakeCluster struct {
 	events    []string
 	onAllRead func() // called while the members are queried
 	// results has the errors of the next queries.
-	results []error
+	results   []error
+	applyTime time.Duration
 }
 
 func (c *fakeCluster) record(what string) {
@@ -44,6 +47,7 @@ func (c *fakeCluster) AllRead(context.Context, int) (err error) {
 
 func (c *fakeCluster) Append([]byte) func() (replica.Applied, error) {
 	return func() (replica.Applied, error) {
+		time.Sleep(c.applyTime)
 		c.record("applied")
 		return replica.Applied{Index: 1}, nil
 	}
@@ -52,30 +56,26 @@ func (c *fakeCluster) Append([]byte) func() (replica.Applied, error) {
 // A node that tries to join while the members are being queried must wait until the entry is applied,
 // so that its version is checked against the new level.
 func TestJoinWaitsForGatedEntry(t *testing.T) {
-	c := &fakeCluster{}
-	g := New(Config{Replica: c, Members: c, Owner: datadir.NewOwner(t.TempDir(), datadir.Identity{}), Log: hclog.NewNullLogger(), Newest: fsm.Level})
-	var joined, started chan struct{}
-	c.onAllRead = func() {
-		go func() {
-			close(started)
-			g.Lock()
-			defer g.Unlock()
-			c.record("joined")
-			close(joined)
-		}()
-		<-started
-	}
-	for range 1000 { // repeat, because the joiner could be slow by chance
-		joined, started = make(chan struct{}), make(chan struct{})
-		c.events = nil
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeCluster{}
+		g := New(Config{Replica: c, Members: c, Owner: datadir.NewOwner(t.TempDir(), datadir.Identity{}), Log: hclog.NewNullLogger(), Newest: fsm.Level})
+		c.applyTime = time.Second
+		var joiner sync.WaitGroup
+		c.onAllRead = func() {
+			joiner.Go(func() {
+				g.Lock()
+				defer g.Unlock()
+				c.record("joined")
+			})
+		}
 		if _, err := g.Write(t.Context(), fsm.Level, func(at tree.Time) []byte { return fsm.EncodeLevel(at, fsm.Level) }); err != nil {
 			t.Fatal(err)
 		}
-		<-joined
-		if !slices.Equal(c.events, []string{"applied", "joined"}) {
-			t.Fatalf("what happened: %v", c.events)
+		joiner.Wait()
+		if want := []string{"applied", "joined"}; !slices.Equal(c.events, want) {
+			t.Errorf("got the events %q, want %q", c.events, want)
 		}
-	}
+	})
 }
 
 // A member that misses one query may well support the newest level.

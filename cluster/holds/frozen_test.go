@@ -10,14 +10,12 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
 // TestFrozenLeaders freezes nodes at random, for up to two minutes, with and without new elections. No
 // live holder may lose its claim, and every dead holder must lose it eventually.
 func TestFrozenLeaders(t *testing.T) {
-	slowtest.Skip(t)
 	seed := testseed.Get(t)
 	for i := range uint64(40) {
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) {

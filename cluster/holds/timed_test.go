@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // outage leaves the cluster without a leader for a while, then elects next.
@@ -21,7 +20,6 @@ func (w *testCluster) outage(d time.Duration, next *node) {
 }
 
 func TestTimedHoldEnds(t *testing.T) {
-	slowtest.Skip(t)
 	const s = time.Second
 	for _, c := range []struct {
 		name  string

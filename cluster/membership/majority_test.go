@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/replacement"
+	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -72,6 +75,9 @@ func TestRemovalAdviceIsNotCircular(t *testing.T) {
 }
 
 func (w *fakeCluster) AddVoter(s raft.Server) error {
+	if !slices.Contains(w.servers, s) {
+		w.servers = append(w.servers, s)
+	}
 	w.servers[slices.Index(w.servers, s)].Suffrage = raft.Voter
 	return nil
 }
@@ -90,5 +96,61 @@ func TestRemovalRestoresVote(t *testing.T) {
 	}
 	if len(w.servers) != 3 || w.servers[2].Suffrage != raft.Voter {
 		t.Errorf("got %v, want n1, n2 and n4 as voters", w.servers)
+	}
+}
+
+// A voter's data or vote is given up only if a majority of all voters follows this leader without it.
+func TestVoterIsGivenUpOnlyWithMajority(t *testing.T) {
+	t.Parallel()
+	for name, giveUp := range map[string]func(*fakeCluster, *Membership) error{
+		"quarantine": func(_ *fakeCluster, m *Membership) error { return m.confirmDispensable(t.Context(), "n3@a") },
+		"displacement": func(w *fakeCluster, m *Membership) error {
+			return m.displace(t.Context(), w.servers[2], joinRequest{RaftID: "n3@b", Peer: "n3:1"})
+		},
+		"demotion": func(w *fakeCluster, m *Membership) error {
+			return m.takeStep(t.Context(), replacement.Cluster{Servers: w.servers}, replacement.Step{Demote: "n3@a"})
+		},
+	} {
+		for _, c := range []struct {
+			down    string
+			deposed bool
+			want    errs.Code
+		}{{}, {down: "n2:1", want: errs.NotReady}, {deposed: true, want: errs.NotReady}} {
+			w, m := newLeader(t, "n1", "n2", "n3")
+			delete(w.nodes, c.down)
+			w.deposed = c.deposed
+			if err := giveUp(w, m); errs.CodeIn(err) != c.want {
+				t.Errorf("%s with %+v: got %v, want the code %q", name, c, err, c.want)
+			}
+		}
+	}
+}
+
+// A notice of a demotion lets a server skip its clearance, so a deposed leader sends none.
+func TestDemotionNoticeNeedsCurrentLeader(t *testing.T) {
+	t.Parallel()
+	sent := errors.New("the notice was sent")
+	for _, c := range []struct{ deposed, promoted, want bool }{{want: true}, {deposed: true}, {promoted: true}} {
+		w, m := newLeader(t, "n1", "n2", "n3")
+		w.deposed, w.askErr = c.deposed, sent
+		w.change("n3:1", func(h *peer.Hello) { h.Unseated = true })
+		demoted := raft.Server{ID: "n3@a", Address: "n3:1", Suffrage: raft.Nonvoter}
+		if !c.promoted {
+			w.servers[2] = demoted
+		}
+		if err := m.notifyDemoted(t.Context(), demoted); errors.Is(err, sent) != c.want {
+			t.Errorf("%+v: got %v, want a notice: %t", c, err, c.want)
+		}
+	}
+}
+
+// A new server at the address of an old one ignores the notices for that one.
+func TestNoticeForAnotherServerIsRejected(t *testing.T) {
+	t.Parallel()
+	_, m := newLeader(t, "n1")
+	for _, op := range []string{"removed", "demoted"} {
+		if err := m.handleAdmin(t.Context(), adminRequest{Admin: roster.Admin{Op: op, ID: "n1@former"}}); errs.CodeIn(err) != errs.Invalid {
+			t.Errorf("%s: got %v, want the code %s", op, err, errs.Invalid)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -31,6 +32,9 @@ type fakeCluster struct {
 	servers  []raft.Server
 	nodes    map[string]peer.Hello // reachable nodes, by address
 	stampErr error
+	elapsed  time.Duration // since the cluster's time began
+	deposed  bool          // the other nodes are in a later term
+	askErr   error         // the response to every request
 }
 
 var leaderTerm = &replica.Term{Number: 1}
@@ -44,7 +48,9 @@ func (*fakeCluster) LastIndex() uint64                    { return 0 }
 func (*fakeCluster) IsSelf(s raft.Server) bool            { return s.ID == "n1@a" }
 func (*fakeCluster) AllRead(context.Context, int) error   { return nil }
 
-func (w *fakeCluster) Stamp() (tree.Time, error)          { return 1, w.stampErr }
+func (w *fakeCluster) Stamp() (tree.Time, error) {
+	return 1 + tree.Time(w.elapsed.Microseconds()), w.stampErr
+}
 func (w *fakeCluster) View() *fsm.View                    { return w.machine.View() }
 func (w *fakeCluster) Servers() ([]raft.Server, error)    { return w.servers, nil }
 func (w *fakeCluster) Configured() ([]raft.Server, error) { return w.servers, nil }
@@ -104,7 +110,32 @@ func (w *fakeCluster) Absent(_ context.Context, servers []raft.Server, _ uint64)
 	return absent
 }
 
-func (*fakeCluster) Ask(context.Context, string, peer.Verb, any) error { return nil }
+func (w *fakeCluster) Ask(context.Context, string, peer.Verb, any) error { return w.askErr }
+
+func (*fakeCluster) CurrentTerm() uint64                    { return leaderTerm.Number }
+func (*fakeCluster) State() raft.RaftState                  { return raft.Leader }
+func (*fakeCluster) Place(s raft.Server) raft.ServerAddress { return s.Address }
+func (w *fakeCluster) IsMember() bool                       { return len(w.servers) > 0 }
+
+func (w *fakeCluster) Greet(ctx context.Context, addr string) (peer.Hello, error) {
+	return w.GreetNode(ctx, addr, "")
+}
+
+// termReporter responds to the leader's queries for the terms of a fakeCluster's nodes.
+type termReporter struct {
+	quorum.Others
+	cluster *fakeCluster
+}
+
+func (r termReporter) Call(_ context.Context, addr string, _ peer.Verb, server []byte) ([]byte, error) {
+	switch {
+	case r.cluster.nodes[addr].RaftID != string(server):
+		return nil, errors.New("silent")
+	case r.cluster.deposed:
+		return quorum.EncodeIndex(leaderTerm.Number + 1), nil
+	}
+	return quorum.EncodeIndex(leaderTerm.Number), nil
+}
 
 // newLeader returns leader n1 with the given members. Nodes n1 to n3 are all
 // reachable.
@@ -120,8 +151,9 @@ func newLeader(t *testing.T, members ...string) (*fakeCluster, *Membership) {
 	log, owner := hclog.NewNullLogger(), datadir.NewOwner("", datadir.Identity{})
 	g := gate.New(gate.Config{Replica: w, Members: w, Owner: owner, Log: log, Newest: fsm.Level, Reached: fsm.Level})
 	return w, New(Config{
-		Replica: w, Roster: w, Gate: g, Quorum: quorum.New(w, nil), Owner: owner, Self: "n1@a", Log: log,
+		Replica: w, Roster: w, Gate: g, Quorum: quorum.New(w, termReporter{cluster: w}), Owner: owner, Self: "n1@a", Log: log,
 		NodeID: "n1", Join: []string{"n1:1", "n2:1", "n3:1"}, BootstrapExpect: 3, RequireJoinToken: true,
+		Asker: func(context.Context) string { return "" },
 	})
 }
 

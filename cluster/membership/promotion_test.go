@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -18,10 +17,6 @@ type committedLog struct {
 
 func (l *committedLog) LastIndex() uint64   { return l.last }
 func (l *committedLog) CommitIndex() uint64 { return l.last }
-
-func (l *committedLog) Greet(ctx context.Context, addr string) (peer.Hello, error) {
-	return l.GreetNode(ctx, addr, "")
-}
 
 // A new member is promoted only once it has the entry that added it, although it may lack later ones.
 func TestPromotionWaitsForJoinEntry(t *testing.T) {
@@ -44,5 +39,40 @@ func TestPromotionWaitsForJoinEntry(t *testing.T) {
 			t.Fatalf("a member whose log ends at %d is a %v, want a %v", c.last, got, c.want)
 		}
 		log.last += 10
+	}
+}
+
+// A voter that cannot vote or store entries raises the majority without adding to it.
+func TestUnfitMemberIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	const last = 1000
+	for name, change := range map[string]func(*peer.Hello){
+		"another server responds":   func(h *peer.Hello) { h.RaftID = "n2@b" },
+		"configured as a non-voter": func(h *peer.Hello) { h.NonVoter = true },
+		"without clearance":         func(h *peer.Hello) { h.Unseated = true },
+		"far behind":                func(h *peer.Hello) { h.Applied = last - maxPromotionLag - 1 },
+		"unable to read the log":    func(h *peer.Hello) { h.Level, h.Applied = fsm.Level-1, last-1 },
+	} {
+		w, m := newLeader(t, "n1", "n2")
+		w.servers[1].Suffrage = raft.Nonvoter
+		m.Replica = &committedLog{w, last}
+		w.nodes["n2:1"] = peer.Hello{RaftID: "n2@a", Level: fsm.Level, Last: last, Applied: last}
+		w.change("n2:1", change)
+		err := newPromoter(m).promote(t.Context(), w.servers[1])
+		if got := w.servers[1].Suffrage; err != nil || got != raft.Nonvoter {
+			t.Errorf("%s: got a %v, %v; want a non-voter", name, got, err)
+		}
+	}
+}
+
+// A promotion that was decided before a removal must not add the server again.
+func TestRemovedMemberIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1")
+	m.Replica = &committedLog{w, 1}
+	w.change("n2:1", func(h *peer.Hello) { h.Last, h.Applied = 1, 1 })
+	err := newPromoter(m).promote(t.Context(), raft.Server{ID: "n2@a", Address: "n2:1", Suffrage: raft.Nonvoter})
+	if err != nil || len(w.servers) != 1 {
+		t.Errorf("got the members %v, %v; want only n1", w.servers, err)
 	}
 }

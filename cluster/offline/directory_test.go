@@ -7,13 +7,11 @@ import (
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/offline"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // For every flipped bit in node.json that stops a node from starting, OpenDirectory
 // also reports corruption.
 func TestOpenDirectoryReportsIdentityCorruption(t *testing.T) {
-	slowtest.Skip(t)
 	dir := t.TempDir()
 	id := datadir.Identity{Format: datadir.FormatPlain, NodeID: "n1", Instance: "113bb8ca", ClusterID: "9f984de7", Logged: true}
 	if err := id.Save(dir); err != nil {

@@ -15,7 +15,6 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const (
@@ -161,7 +160,6 @@ func (s *site) wantTrueDuration() {
 
 // A clock that is wrong for a minute at boot leaves no trace in claims, in the cluster time or in the log's.
 func TestWrongClockAtBoot(t *testing.T) {
-	slowtest.Skip(t)
 	for _, c := range []struct {
 		size  int
 		wrong time.Duration
@@ -196,7 +194,6 @@ func TestWrongClockAtBoot(t *testing.T) {
 }
 
 func TestClockErrors(t *testing.T) {
-	slowtest.Skip(t)
 	for name, second := range map[string]time.Duration{"still wrong": 8 * time.Hour, "right": 0} {
 		withSite(t, "second boot with a clock that is "+name, 1, 0, func(s *site) {
 			before := s.claim("before", 4*time.Hour)

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cluster/witness"
 	"github.com/treenode/treenode/internal/simnet"
 )
 
@@ -208,6 +209,17 @@ func (g *scalingGroup) copyOf(dir string) string {
 	to, err := os.MkdirTemp(g.dir, "copy")
 	if err == nil {
 		err = os.CopyFS(to, os.DirFS(dir))
+	}
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	// Make sure that the node can notice the copy: birth times are coarse, and only Linux reports them.
+	seat, err := datadir.ReadSeat(to)
+	if len(seat.Traces) > 0 {
+		for name, trace := range seat.Traces {
+			seat.Traces[name] = witness.Trace{Inode: trace.Inode + 1}
+		}
+		err = seat.Save(to)
 	}
 	if err != nil {
 		g.t.Fatal(err)

@@ -15,7 +15,6 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -39,9 +38,8 @@ const holders = 9
 // quorum, a restart of all nodes and clock jumps. A live holder never loses its claim, and a dead one
 // never keeps it.
 func TestHolders(t *testing.T) {
-	slowtest.Skip(t)
 	first := testseed.Get(t)
-	for i := range uint64(*histories) { //nolint:gosec // a small count
+	for i := range uint64(historyCount()) { //nolint:gosec // a small count
 		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -8,16 +8,14 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/lateclaims"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
 // TestLateAttempts holds back attempts of the real client and delivers them late, in a cluster that suffers all
 // faults. No claim that was rejected may ever appear.
 func TestLateAttempts(t *testing.T) {
-	slowtest.Skip(t)
 	first := testseed.Get(t)
-	for i := range uint64(*histories+2) / 3 { //nolint:gosec // small
+	for i := range uint64(historyCount()+2) / 3 { //nolint:gosec // small
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			withGateway(t, first+i, func(g *gateway) { runLateAttempts(g, first+i) })
 			if t.Failed() {

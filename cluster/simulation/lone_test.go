@@ -17,7 +17,6 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -71,9 +70,8 @@ func (l *soloNode) createProvider(random *rand.Rand, name string) bool {
 // TestLoneClusters gives single-node clusters each other's addresses in several topologies, while they
 // restart and messages are delayed. No acknowledged change is lost, and empty clusters merge.
 func TestLoneClusters(t *testing.T) {
-	slowtest.Skip(t)
 	first := testseed.Get(t)
-	for i := range uint64(*histories) { //nolint:gosec // a small count
+	for i := range uint64(historyCount()) { //nolint:gosec // a small count
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			t.Parallel()
 			dir := dataDir(t)

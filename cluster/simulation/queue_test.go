@@ -157,7 +157,6 @@ func TestDuplicateWaitingRequestsShareOneClaim(t *testing.T) {
 // A request that got a Waiting response is never executed, because its client has moved on to another
 // request ID.
 func TestLateDuplicateMakesNoClaim(t *testing.T) {
-	slowtest.Skip(t)
 	for _, when := range []string{"between requests", "after the claim", "after minutes", "at a new leader"} {
 		t.Run(when, func(t *testing.T) {
 			withMachine(t, 4, func(s *scenario) {

@@ -16,7 +16,6 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -36,7 +35,6 @@ type scalingGroup struct {
 
 // runScalingGroup starts a cluster of the given size and format level, and calls f in virtual time.
 func runScalingGroup(t *testing.T, seed uint64, size, level int, f func(g *scalingGroup)) {
-	slowtest.Skip(t)
 	t.Parallel()
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -185,7 +183,7 @@ func TestMachinesReplacedOneByOne(t *testing.T) {
 // forEachSeed runs f as a subtest for each of -simulation.histories seeds.
 func forEachSeed(t *testing.T, f func(t *testing.T, seed uint64)) {
 	first := testseed.Get(t)
-	for i := range uint64(*histories) { //nolint:gosec // a small count
+	for i := range uint64(historyCount()) { //nolint:gosec // a small count
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) { f(t, first+i) })
 	}
 }

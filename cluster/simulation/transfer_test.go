@@ -13,14 +13,12 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
 // A leader repeatedly fails to transfer leadership to a partitioned node, and then loses leadership. It
 // must accept commands when it is elected again.
 func TestTransferToUnreachableNode(t *testing.T) {
-	slowtest.Skip(t)
 	dir := dataDir(t)
 	synctest.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(testseed.Get(t), 1)) //nolint:gosec // the simulation must be reproducible

@@ -82,7 +82,7 @@ type waitingHistory struct {
 func TestWaitingClients(t *testing.T) {
 	slowtest.Skip(t)
 	first := testseed.Get(t)
-	n := (*histories + 2) / 3 // these histories are longer
+	n := (historyCount() + 2) / 3 // these histories are longer
 	if clustertest.Race {
 		n = (n + 1) / 2
 	}

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestCompare(t *testing.T) {
@@ -96,6 +99,9 @@ func TestRecords(t *testing.T) {
 }
 
 func TestTraces(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		slowtest.Unable(t, "file identities are read only on Linux")
+	}
 	dir := filepath.Join(t.TempDir(), "data")
 	write := func(dir string) {
 		t.Helper()
@@ -142,5 +148,20 @@ func TestTraces(t *testing.T) {
 	}
 	if moved := (Traces{"a": {Inode: 1, Born: 5}}).Moved(Traces{"a": {Inode: 2, Born: 5}}); len(moved) != 0 {
 		t.Error("another inode counts where the time of birth is the same")
+	}
+}
+
+// A report that is rejected or cannot be saved must not erase the evidence against an older copy.
+func TestFailedReportKeepsRecord(t *testing.T) {
+	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x"}
+	r := &Records{Save: func([]Claim) error { return errors.New("the disk is full") }}
+	r.Load([]Claim{known})
+	for _, starts := range []uint64{2, 4} {
+		if rollback, err := r.Tell(Claim{Server: "n1@a", Starts: starts, Nonce: "y"}); rollback == nil && err == nil {
+			t.Errorf("start %d was accepted, want a rollback or an error", starts)
+		}
+		if got, _ := r.Of("n1@a"); got != known {
+			t.Errorf("after start %d: got the record %+v, want %+v", starts, got, known)
+		}
 	}
 }
