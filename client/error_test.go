@@ -31,8 +31,11 @@ func TestKinds(t *testing.T) {
 		}
 	}
 	for _, err := range []error{nil, errors.New("x")} {
-		if KindOf(err) != "" || CodeOf(err) != "" || IsRejected(err) || IsUnknown(err) {
-			t.Errorf("%v has a kind", err)
+		if KindOf(err) != "" || CodeOf(err) != "" {
+			t.Errorf("%v has kind %q and code %q, want neither", err, KindOf(err), CodeOf(err))
+		}
+		if IsRejected(err) || IsUnknown(err) {
+			t.Errorf("%v: IsRejected() = %t, IsUnknown() = %t; want neither", err, IsRejected(err), IsUnknown(err))
 		}
 	}
 }

@@ -46,8 +46,17 @@ func TestBackup(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := c.Header
-		if h.ClusterID != "c1" || h.NodeID != "n1" || h.Term != 3 || h.Index != 1 || h.Providers != 1 || h.Consistency != consistency || h.Program != "1.2.3" || time.Since(h.Time) > time.Hour {
-			t.Errorf("%s: header = %+v; want a recent %s backup of 1 provider at term 3 and index 1, by version 1.2.3 on n1 of c1", query, h, consistency)
+		if h.ClusterID != "c1" || h.NodeID != "n1" || h.Program != "1.2.3" {
+			t.Errorf("%s: got a backup by version %q on %q of %q, want 1.2.3 on n1 of c1", query, h.Program, h.NodeID, h.ClusterID)
+		}
+		if h.Term != 3 || h.Index != 1 || h.Providers != 1 {
+			t.Errorf("%s: got %d providers at term %d and index %d, want 1 at term 3 and index 1", query, h.Providers, h.Term, h.Index)
+		}
+		if h.Consistency != consistency {
+			t.Errorf("%s: got consistency %s, want %s", query, h.Consistency, consistency)
+		}
+		if time.Since(h.Time) > time.Hour {
+			t.Errorf("%s: got time %v, want one in the last hour", query, h.Time)
 		}
 		if v.Digest() != node.View().Digest() {
 			t.Error("another state")

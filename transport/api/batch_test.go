@@ -63,8 +63,14 @@ func TestBatch(t *testing.T) {
 		wire.TogetherCall{Method: http.MethodPost, Path: "/v1/providers"},
 	)
 	var converted, again wire.Result
-	if json.Unmarshal(first.Body, &converted) != nil || json.Unmarshal(got[0].Body, &again) != nil || first.Status != http.StatusCreated || !again.Replayed || again.Index != converted.Index {
-		t.Errorf("first %s, again %s", first.Body, got[0].Body)
+	if err := json.Unmarshal(first.Body, &converted); err != nil || first.Status != http.StatusCreated {
+		t.Errorf("first response = %d %s (%v), want 201 with a result", first.Status, first.Body, err)
+	}
+	if err := json.Unmarshal(got[0].Body, &again); err != nil {
+		t.Errorf("second response = %s (%v), want a result", got[0].Body, err)
+	}
+	if !again.Replayed || again.Index != converted.Index {
+		t.Errorf("second result: index %d, replayed %t; want %d, replayed", again.Index, again.Replayed, converted.Index)
 	}
 	for i, want := range []struct {
 		status int

@@ -69,8 +69,14 @@ func TestWatchFormats(t *testing.T) {
 		}
 	}
 	status, lines := doRequest(t, s, "GET", "/v1/watch?after=1", "")
-	if status != 200 || strings.Count(lines, "\n") != 2 || !strings.HasPrefix(lines, `{"cursor":"c1:1"}`) || !strings.Contains(lines, `{"cursor":"c1:2","change":{`) || !strings.Contains(lines, `"after":"b"`) {
-		t.Errorf("got %d\n%s\nwant 200 with two lines: the mark c1:1, and the change c1:2 that creates b", status, lines)
+	if status != 200 || strings.Count(lines, "\n") != 2 {
+		t.Errorf("got %d\n%s\nwant 200 with two lines", status, lines)
+	}
+	if !strings.HasPrefix(lines, `{"cursor":"c1:1"}`) {
+		t.Errorf("got\n%s\nwant the mark c1:1 first", lines)
+	}
+	if !strings.Contains(lines, `{"cursor":"c1:2","change":{`) || !strings.Contains(lines, `"after":"b"`) {
+		t.Errorf("got\n%s\nwant the change c1:2 that creates b", lines)
 	}
 	_, events := doRequest(t, s, "GET", "/v1/watch", "", "Accept", "text/event-stream", "Last-Event-Id", "c1:1")
 	if !strings.HasPrefix(events, "id: c1:1\nevent: mark\ndata: {") || !strings.Contains(events, "\n\nid: c1:2\nevent: change\ndata: {") {

@@ -58,14 +58,21 @@ func TestRenewalReportsClaimsAndLosses(t *testing.T) {
 	var own, other wire.HoldAnswer
 	call("eva", "GET", "/v1/consumers/"+consumer+"/hold", "", 200, &own)
 	call("ida", "GET", "/v1/consumers/"+consumer+"/hold", "", 200, &other)
-	if !own.TokenExpires.Equal(expires) || own.OtherUser || !other.TokenExpires.IsZero() || !other.OtherUser {
-		t.Errorf("the owner reads %+v, a colleague %+v", own, other)
+	if !own.TokenExpires.Equal(expires) || own.OtherUser {
+		t.Errorf("the owner reads TokenExpires %v and OtherUser %t, want %v and false", own.TokenExpires, own.OtherUser, expires)
+	}
+	if !other.TokenExpires.IsZero() || !other.OtherUser {
+		t.Errorf("a colleague reads TokenExpires %v and OtherUser %t, want zero and true", other.TokenExpires, other.OtherUser)
 	}
 
 	call("admin", "POST", "/v1/txn", `{"ops": [{"claim": {"consumers": [{"uuid": "`+consumer+`", "allocations": [{"provider": "b", "resources": {"PGPU": 1}}]}]}},
 		{"hold": {"consumer": "`+consumer+`"}}]}`, 200, nil)
-	if resp := renew("eva"); len(resp.Gone) != 1 || len(resp.Holds) != 1 || len(resp.Losses) != 1 || resp.Losses[0].User != "root" {
-		t.Errorf("reduced, and without an end: %+v", resp)
+	reduced := renew("eva")
+	if len(reduced.Gone) != 1 || len(reduced.Holds) != 1 {
+		t.Errorf("reduced, and without an end: got %d gone and %d holds, want one of each", len(reduced.Gone), len(reduced.Holds))
+	}
+	if len(reduced.Losses) != 1 || reduced.Losses[0].User != "root" {
+		t.Errorf("got losses %+v, want one caused by root", reduced.Losses)
 	}
 	call("eva", "GET", "/v1/consumers/"+consumer+"/hold?endless=true", "", 200, nil)
 	call("ida", "GET", "/v1/consumers/"+consumer+"/hold?endless=true", "", 403, nil)

@@ -39,8 +39,12 @@ func TestQuorumLostToCertificates(t *testing.T) {
 		return m
 	}
 	for _, f := range Of(wire.Cluster{NodeID: "n1", Members: []wire.Member{member("n1", true), member("n2", false), member("n3", false)}}, time.Now()) {
-		if f.Check != "leader" && f.Check != "lag" && !strings.Contains(f.Fix, "renew") && !strings.Contains(f.Fix, "treenode cert node") || strings.Contains(f.Fix, "lost for good") {
-			t.Errorf("finding = %+v; want a fix that renews certificates (except for leader and lag), and no \"lost for good\"", f)
+		renews := strings.Contains(f.Fix, "renew") || strings.Contains(f.Fix, "treenode cert node")
+		if f.Check != "leader" && f.Check != "lag" && !renews {
+			t.Errorf("%s: got the fix %q, want one that renews certificates", f.Check, f.Fix)
+		}
+		if strings.Contains(f.Fix, "lost for good") {
+			t.Errorf("%s: got the fix %q, want one without \"lost for good\"", f.Check, f.Fix)
 		}
 	}
 }

@@ -61,8 +61,14 @@ func TestSilentHosts(t *testing.T) {
 		if c.status == nil && len(f) == 0 {
 			continue
 		}
-		if len(f) != 1 || f[0].Check != "hosts" || f[0].Verdict != wire.FindingWarn || f[0].Fix == "" {
-			t.Fatalf("findings for %+v = %+v; want one warning about hosts, with a fix", c.status, f)
+		if len(f) != 1 {
+			t.Fatalf("findings for %+v = %+v, want one", c.status, f)
+		}
+		if f[0].Check != "hosts" || f[0].Verdict != wire.FindingWarn {
+			t.Errorf("%+v: got verdict %s about %s, want a warning about hosts", c.status, f[0].Verdict, f[0].Check)
+		}
+		if f[0].Fix == "" {
+			t.Errorf("%+v: got no fix, want one", c.status)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(f[0].Found, want) {

@@ -121,8 +121,14 @@ func TestDemotedMembers(t *testing.T) {
 	} {
 		var f Findings
 		Member(wire.Member{ID: "n3", Role: "nonvoter", Demoted: true, Replaced: c.replaced}, 0, &f)
-		if len(f) != 1 || f[0].Verdict != c.verdict || !strings.Contains(f[0].Found, c.found) || !strings.Contains(f[0].Fix, "treenode cluster remove n3") {
-			t.Errorf("got %+v, want verdict %s with %q", f, c.verdict, c.found)
+		if len(f) != 1 {
+			t.Fatalf("got findings %+v, want one", f)
+		}
+		if f[0].Verdict != c.verdict || !strings.Contains(f[0].Found, c.found) {
+			t.Errorf("got verdict %s with %q, want %s with %q", f[0].Verdict, f[0].Found, c.verdict, c.found)
+		}
+		if want := "treenode cluster remove n3"; !strings.Contains(f[0].Fix, want) {
+			t.Errorf("got the fix %q, want one with %q", f[0].Fix, want)
 		}
 	}
 	var f Findings

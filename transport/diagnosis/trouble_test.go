@@ -55,8 +55,14 @@ func TestTroubleRemedies(t *testing.T) {
 	} {
 		var f Findings
 		Trouble("n2", c.cause.Error()+" (the next start is in 2s, after 2 failures)", &f)
-		if len(f) != 1 || f[0].Verdict != wire.FindingWarn || f[0].About != "n2" || !strings.Contains(f[0].Fix, c.want) {
-			t.Errorf("%v: %+v, want advice with %q", c.cause, f, c.want)
+		if len(f) != 1 {
+			t.Fatalf("%v: got findings %+v, want one", c.cause, f)
+		}
+		if f[0].Verdict != wire.FindingWarn || f[0].About != "n2" {
+			t.Errorf("%v: got verdict %s about %s, want a warning about n2", c.cause, f[0].Verdict, f[0].About)
+		}
+		if !strings.Contains(f[0].Fix, c.want) {
+			t.Errorf("%v: got the fix %q, want one with %q", c.cause, f[0].Fix, c.want)
 		}
 	}
 }
@@ -110,8 +116,13 @@ func TestRemediesAreUpToDate(t *testing.T) {
 		_, named, found := strings.Cut(fix, "docs/")
 		page, section, _ := strings.Cut(strings.TrimSuffix(named, ")"), ", ")
 		text, err := os.ReadFile(filepath.Join(root, "docs", page)) //nolint:gosec // this repository's pages
-		if !found || err != nil || !strings.Contains(string(text), "\n## "+strings.Trim(section, `"`)) && !strings.Contains(string(text), "\n### "+strings.Trim(section, `"`)) {
-			t.Errorf("no page %q with section %q for %q: %v", page, section, code, err)
+		switch heading := strings.Trim(section, `"`); {
+		case !found:
+			t.Errorf("the advice for %q names no page, want one", code)
+		case err != nil:
+			t.Errorf("the page for %q cannot be read: %v", code, err)
+		case !strings.Contains(string(text), "\n## "+heading) && !strings.Contains(string(text), "\n### "+heading):
+			t.Errorf("%s has no section %q, want it for %q", page, heading, code)
 		}
 	}
 }

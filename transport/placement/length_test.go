@@ -49,8 +49,14 @@ func TestInvalidContentLength(t *testing.T) {
 				t.Fatal(err)
 			}
 			body, err := io.ReadAll(r.Body)
-			if err != nil || r.StatusCode != c.status || !strings.Contains(string(body), c.part) || r.Header.Get("X-OpenStack-Request-ID") == "" {
-				t.Errorf("%s %s with %q: %d %s (%v)", c.request, c.headers, length, r.StatusCode, body, err)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.StatusCode != c.status || !strings.Contains(string(body), c.part) {
+				t.Errorf("%s %s with %q: got %d %s, want %d with %q", c.request, c.headers, length, r.StatusCode, body, c.status, c.part)
+			}
+			if r.Header.Get("X-OpenStack-Request-ID") == "" {
+				t.Errorf("%s %s with %q: got no request ID, want one", c.request, c.headers, length)
 			}
 			if versioned := c.status == 400; versioned != (r.Header.Get("OpenStack-API-Version") != "") {
 				t.Errorf("%s %s: headers %v", c.request, c.headers, r.Header)

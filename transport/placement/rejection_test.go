@@ -132,9 +132,12 @@ func TestRejectionMapping(t *testing.T) {
 		for _, code := range cluster.Codes() {
 			node.err = &cluster.Error{Code: code, Message: "because of " + string(code), Err: errors.New("a cause")}
 			response, text := write(r)
-			if status := response.StatusCode; status < 400 || status == http.StatusNotFound || status == http.StatusConflict ||
-				(status == http.StatusServiceUnavailable) != (response.Header.Get("Retry-After") != "") {
-				t.Errorf("%s: %s became %d: %.300s", r.name, code, status, text)
+			status := response.StatusCode
+			if status < 400 || status == http.StatusNotFound || status == http.StatusConflict {
+				t.Errorf("%s: %s became %d, want an error other than 404 and 409: %.300s", r.name, code, status, text)
+			}
+			if after := response.Header.Get("Retry-After"); (status == http.StatusServiceUnavailable) != (after != "") {
+				t.Errorf("%s: %s became %d with Retry-After %q, want that header exactly with 503", r.name, code, status, after)
 			}
 		}
 		node.err = nil

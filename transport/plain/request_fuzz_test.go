@@ -5,8 +5,10 @@ import (
 	"bytes"
 	"io"
 	"net/http"
-	"reflect"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 // A plain request is parsed exactly as net/http parses it. If the two disagreed on
@@ -36,10 +38,17 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			t.Fatalf("net/http refuses it: %v", err)
 		}
-		if got.Method != want.Method || got.RequestURI != want.RequestURI || !reflect.DeepEqual(got.URL, want.URL) || got.Host != want.Host ||
-			got.Proto != want.Proto || got.Close != want.Close || got.ContentLength != want.ContentLength || len(want.TransferEncoding) > 0 ||
-			!reflect.DeepEqual(got.Header, want.Header) {
-			t.Fatalf("it is read as\n%+v\nby net/http as\n%+v", got, want)
+		if len(want.TransferEncoding) > 0 {
+			t.Fatalf("accepted a request with transfer encoding %q, want it left to net/http", want.TransferEncoding)
+		}
+		parsed := func(r *http.Request) *http.Request {
+			return &http.Request{
+				Method: r.Method, RequestURI: r.RequestURI, URL: r.URL, Host: r.Host,
+				Proto: r.Proto, Close: r.Close, ContentLength: r.ContentLength, Header: r.Header,
+			}
+		}
+		if diff := cmp.Diff(parsed(want), parsed(got), cmpopts.IgnoreUnexported(http.Request{})); diff != "" {
+			t.Fatalf("request (-net/http +got):\n%s", diff)
 		}
 		body, err := io.ReadAll(io.LimitReader(want.Body, 1<<20))
 		left := data[end+4:]

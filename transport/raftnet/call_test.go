@@ -40,8 +40,12 @@ func TestCallsBothWays(t *testing.T) {
 			}
 		}
 		for _, n := range nets {
-			if s := n.Stats(); s.Dialed != 3 || s.CallsMade != 12 || s.CallsAnswered != 12 || s.CallConns != 3 {
-				t.Errorf("connections are not kept: %+v", s)
+			s := n.Stats()
+			if s.Dialed != 3 || s.CallConns != 3 {
+				t.Errorf("got %d dialed and %d accepted connections, want 3 of each", s.Dialed, s.CallConns)
+			}
+			if s.CallsMade != 12 || s.CallsAnswered != 12 {
+				t.Errorf("got %d calls made and %d answered, want 12 of each", s.CallsMade, s.CallsAnswered)
 			}
 		}
 	})

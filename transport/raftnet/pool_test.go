@@ -205,8 +205,15 @@ func TestBurst(t *testing.T) {
 	}
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
-	if q := a.pool.peers[b.Addr()]; q == nil || q.calls != 0 || q.callSlots.inUse() != 0 || q.dialSlots.inUse() != 0 || len(q.idle) != int(a.Stats().Dialed) {
-		t.Errorf("the peer's pool = %+v; want no calls, no slots in use, and every dialed connection idle", q)
+	q := a.pool.peers[b.Addr()]
+	if q == nil {
+		t.Fatalf("got no pool for %s, want one", b.Addr())
+	}
+	if q.calls != 0 || q.callSlots.inUse() != 0 || q.dialSlots.inUse() != 0 {
+		t.Errorf("got %d calls, with %d call slots and %d dial slots in use; want none", q.calls, q.callSlots.inUse(), q.dialSlots.inUse())
+	}
+	if dialed := int(a.Stats().Dialed); len(q.idle) != dialed {
+		t.Errorf("got %d idle connections, want all %d", len(q.idle), dialed)
 	}
 }
 

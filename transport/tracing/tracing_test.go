@@ -219,8 +219,14 @@ func TestExport(t *testing.T) {
 		if err == nil {
 			err = proto.Unmarshal(b, &data)
 		}
-		if err != nil || r.URL.Path != "/v1/traces" || r.Method != "POST" || r.Header.Get("Content-Type") != "application/x-protobuf" {
-			t.Errorf("the collector got %s %s of type %q, %v; want POST /v1/traces with valid application/x-protobuf", r.Method, r.URL, r.Header.Get("Content-Type"), err)
+		if err != nil {
+			t.Errorf("the collector got %v, want a valid body", err)
+		}
+		if r.Method != "POST" || r.URL.Path != "/v1/traces" {
+			t.Errorf("the collector got %s %s, want POST /v1/traces", r.Method, r.URL)
+		}
+		if got := r.Header.Get("Content-Type"); got != "application/x-protobuf" {
+			t.Errorf("the collector got type %q, want application/x-protobuf", got)
 		}
 		got <- &data
 	}))

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // declaredCodes returns the values of all constants of type Code in error.go.
@@ -98,10 +100,11 @@ func TestNullable(t *testing.T) {
 			t.Errorf("%+v became %s, %v; want %s", c.patch, b, err, c.json)
 		}
 		var decoded PatchProvider
-		if err := json.Unmarshal([]byte(c.json), &decoded); err != nil || decoded.Parent.Present != c.patch.Parent.Present ||
-			(decoded.Parent.Value == nil) != (c.patch.Parent.Value == nil) ||
-			decoded.Parent.Value != nil && *decoded.Parent.Value != *c.patch.Parent.Value {
-			t.Errorf("%s became %+v, %v", c.json, decoded, err)
+		if err := json.Unmarshal([]byte(c.json), &decoded); err != nil {
+			t.Fatalf("decoding %s: %v", c.json, err)
+		}
+		if diff := cmp.Diff(c.patch, decoded); diff != "" {
+			t.Errorf("decoded %s (-want +got):\n%s", c.json, diff)
 		}
 	}
 }

@@ -88,9 +88,13 @@ func TestEveryMethodReturnsItsContextsError(t *testing.T) {
 							t.Errorf("%s: got %v, want an error that matches %q and the cause", m.Name, err, want)
 						}
 						unknown := test.unknown && m.Name != "EditTree" // its first request is a read
-						if w, isWrite := writes()["Client."+m.Name]; isWrite && !w.idempotent && !strings.HasPrefix(m.Name, "ReportUnclaimed") &&
-							(errors.Is(err, client.ErrOutcomeUnknown) != unknown || errors.Is(err, client.ErrNotApplied) == unknown) {
-							t.Errorf("%s: got %v, want an unknown outcome: %v", m.Name, err, unknown)
+						if w, isWrite := writes()["Client."+m.Name]; isWrite && !w.idempotent && !strings.HasPrefix(m.Name, "ReportUnclaimed") {
+							if errors.Is(err, client.ErrOutcomeUnknown) != unknown {
+								t.Errorf("%s: got %v, want an unknown outcome: %t", m.Name, err, unknown)
+							}
+							if errors.Is(err, client.ErrNotApplied) == unknown {
+								t.Errorf("%s: got %v, want not applied: %t", m.Name, err, !unknown)
+							}
 						}
 					}
 				})

@@ -495,8 +495,14 @@ func TestPersistentHoldFollowsRestore(t *testing.T) {
 			h := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Fenced: fenced, Persistent: true, Unconfirmed: func(err error) { reports <- client.CodeOf(err) }}))(t)
 			admin := r.restore(t, h)
 			time.Sleep(15 * time.Second)
-			if len(reports) != 2 || <-reports != wire.CodeClusterMismatch || <-reports != "" || isLost(h) {
-				t.Fatalf("fenced %t: %d more reports; %v", fenced, len(reports), h.Err())
+			if len(reports) != 2 {
+				t.Fatalf("fenced %t: got %d reports, want 2", fenced, len(reports))
+			}
+			if first, second := <-reports, <-reports; first != wire.CodeClusterMismatch || second != "" {
+				t.Fatalf("fenced %t: got the reports %q and %q, want %s and then no error", fenced, first, second, wire.CodeClusterMismatch)
+			}
+			if isLost(h) {
+				t.Fatalf("fenced %t: got %v, want the hold kept", fenced, h.Err())
 			}
 			must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
 			ok(t, h.Release(t.Context()))

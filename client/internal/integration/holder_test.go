@@ -56,8 +56,12 @@ func TestHeldLeavesItsSuccessorAlone(t *testing.T) {
 					t.Errorf("the first: got lost %v and the fence %d, want true and %d", isLost(first), first.Fence(), fence)
 				}
 				hold, _, err := c.HoldOf(t.Context(), taskUUID, "")
-				if isLost(second) || err != nil || hold.Until != nil || hold.Fence != second.Fence() {
-					t.Errorf("the second: got %v, %+v, %v; want its claim unchanged", second.Err(), hold, err)
+				ok(t, err)
+				if isLost(second) {
+					t.Errorf("got %v, want the second hold kept", second.Err())
+				}
+				if hold.Until != nil || hold.Fence != second.Fence() {
+					t.Errorf("the second hold has end %v and fence %v, want no end and fence %v", hold.Until, hold.Fence, second.Fence())
 				}
 			})
 		})

@@ -81,8 +81,14 @@ func TestRejectedIsNotRetried(t *testing.T) {
 		}
 		_, err := c.CreateProvider(t.Context(), root("a"))
 		e := wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
-		if e.Attempts != 1 || e.Status != http.StatusConflict || e.Endpoint == "" || !client.IsRejected(err) || !e.IsRejected() {
-			t.Errorf("error %#v", e)
+		if e.Attempts != 1 || e.Status != http.StatusConflict {
+			t.Errorf("got status %d after %d attempts, want 409 after 1", e.Status, e.Attempts)
+		}
+		if e.Endpoint == "" {
+			t.Errorf("got %#v, want an endpoint", e)
+		}
+		if !client.IsRejected(err) || !e.IsRejected() {
+			t.Errorf("client.IsRejected() = %t, Error.IsRejected() = %t; want both", client.IsRejected(err), e.IsRejected())
 		}
 		var said *wire.Error
 		if !errors.As(err, &said) || said.Code != wire.CodeDuplicateName {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -104,8 +106,14 @@ func TestRoutes(t *testing.T) {
 	}
 
 	changed := must(c.Changed(ctx, "numa0", wire.ChangedQuery{Inventories: vcpu(8), Traits: []string{}}))(t)
-	if changed.Inventories == nil || *changed.Inventories || changed.Traits == nil || !*changed.Traits || changed.Resources != nil {
-		t.Errorf("changed %+v", changed)
+	if diff := cmp.Diff(new(false), changed.Inventories); diff != "" {
+		t.Errorf("Changed().Inventories (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(new(true), changed.Traits); diff != "" {
+		t.Errorf("Changed().Traits (-want +got):\n%s", diff)
+	}
+	if changed.Resources != nil {
+		t.Errorf("Changed().Resources = %v, want nil", *changed.Resources)
 	}
 	if sharing := must(c.HasSharingProvider(ctx, "numa1", "VCPU"))(t); !sharing {
 		t.Error("no sharing provider")
@@ -114,8 +122,11 @@ func TestRoutes(t *testing.T) {
 	must(c.Cordon(ctx, "host", "fan broken"))(t)
 	for outage, err := range c.Outages(ctx) {
 		ok(t, err)
-		if outage.Name != "host" || outage.Cause != client.OutageCordon || outage.Reason != "fan broken" || outage.Since == nil {
-			t.Errorf("outage %+v", outage)
+		if outage.Name != "host" || outage.Since == nil {
+			t.Errorf("got an outage of %q since %v, want one of host with a start", outage.Name, outage.Since)
+		}
+		if outage.Cause != client.OutageCordon || outage.Reason != "fan broken" {
+			t.Errorf("got cause %q and reason %q, want a cordon and \"fan broken\"", outage.Cause, outage.Reason)
 		}
 	}
 	if p := must(c.Provider(ctx, "numa0"))(t); p.Cordon != nil || p.OutOfService == nil || p.OutOfService.Name != "host" {
@@ -372,8 +383,11 @@ func TestWithRequestID(t *testing.T) {
 	ctx := client.WithRequestID(t.Context(), strings.ToUpper(id))
 	first := must(c.CreateProvider(ctx, root("a")))(t)
 	again := must(c.CreateProvider(ctx, root("a")))(t)
-	if first.RequestID != id || first.Replayed || !again.Replayed || again.Index != first.Index {
-		t.Errorf("%+v, then %+v", first, again)
+	if first.RequestID != id || first.Replayed {
+		t.Errorf("first result: request %s, replayed %t; want %s, not replayed", first.RequestID, first.Replayed, id)
+	}
+	if !again.Replayed || again.Index != first.Index {
+		t.Errorf("second result: index %d, replayed %t; want %d, replayed", again.Index, again.Replayed, first.Index)
 	}
 	_, err := c.CreateProvider(ctx, root("b"))
 	wantError(t, err, wire.Rejected, wire.CodeRequestIDReused)

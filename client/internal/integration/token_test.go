@@ -84,8 +84,14 @@ func TestTokenIsNotLeaked(t *testing.T) {
 		"http://[::1]:1": true, "http://localhost.example:1": false,
 	} {
 		_, err := client.New([]string{endpoint}, client.WithToken("secret-token"))
-		if (err == nil) != want || err != nil && (client.CodeOf(err) != wire.CodeInvalid || strings.Contains(err.Error(), "secret-token")) {
-			t.Errorf("New(%s) = %v; want accepted = %t, and otherwise an invalid error without the token", endpoint, err, want)
+		if (err == nil) != want {
+			t.Errorf("New(%s) = %v; want accepted = %t", endpoint, err, want)
+		}
+		if err != nil && client.CodeOf(err) != wire.CodeInvalid {
+			t.Errorf("New(%s) = %v; want code %s", endpoint, err, wire.CodeInvalid)
+		}
+		if err != nil && strings.Contains(err.Error(), "secret-token") {
+			t.Errorf("New(%s) = %v; want an error without the token", endpoint, err)
 		}
 		if _, err := client.New([]string{endpoint}, client.WithTokenOverHTTP(), client.WithToken("secret-token")); err != nil {
 			t.Errorf("%s, though it is wanted: %v", endpoint, err)

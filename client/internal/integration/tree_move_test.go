@@ -125,8 +125,14 @@ func TestMoveClaims(t *testing.T) {
 	}
 	m.wantUsed(usedAfterMove)
 	after := must(m.c.Consumer(t.Context(), "vm"))(t)
-	if after.Project != "p" || after.User != "u" || after.Fence != before.Fence || after.Until == nil || !after.Until.Equal(*before.Until) {
-		t.Errorf("got %+v, want the owner, fence and end of %+v", after, before)
+	if after.Project != "p" || after.User != "u" {
+		t.Errorf("got project %q and user %q, want p and u", after.Project, after.User)
+	}
+	if after.Fence != before.Fence {
+		t.Errorf("got fence %v, want %v", after.Fence, before.Fence)
+	}
+	if after.Until == nil || !after.Until.Equal(*before.Until) {
+		t.Errorf("got end %v, want %v", after.Until, before.Until)
 	}
 
 	// The Tree has the new generations, and moves claims from a provider whose name another one takes.

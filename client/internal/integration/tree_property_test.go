@@ -201,8 +201,14 @@ func snapshot(t testing.TB, tree *client.Tree) map[string]client.ProviderData {
 		if byName := must(tree.Data(d.Name))(t); byName.UUID != u {
 			t.Fatalf("%s is found by the name of %s", byName.UUID, u)
 		}
-		if above, has := place[d.Parent]; d.Parent != "" && (!has && tree.Exists(d.Parent) || above >= i && has) {
-			t.Fatalf("%s comes before its parent", d.Name)
+		if d.Parent != "" {
+			above, listed := place[d.Parent]
+			if !listed && tree.Exists(d.Parent) {
+				t.Fatalf("%s is listed without its parent before it", d.Name)
+			}
+			if listed && above >= i {
+				t.Fatalf("%s is at position %d, want it after its parent at %d", d.Name, i, above)
+			}
 		}
 		place[u] = i
 		d.Generation = 0
@@ -319,8 +325,13 @@ func TestTreeMatchesServer(t *testing.T) {
 	ok(t, committed.state().Check())
 	ok(t, mirrored.state().Check())
 	t.Logf("%d commits of up to %d operations, %d refusals", commits, largest, refusals)
-	if *stepsFlag >= 1000 && (commits < 20 || largest < 5 || refusals < 20) {
-		t.Error("the random operations are too tame to show anything")
+	if *stepsFlag >= 1000 {
+		if commits < 20 || refusals < 20 {
+			t.Errorf("the random operations gave %d commits and %d refusals, want at least 20 of each", commits, refusals)
+		}
+		if largest < 5 {
+			t.Errorf("the largest commit has %d operations, want at least 5", largest)
+		}
 	}
 }
 

@@ -26,9 +26,23 @@ func TestLoad(t *testing.T) {
 		"a mark":    "\ufeff" + minimalConfig + "password_file: " + withBOM,
 	} {
 		c, err := Load(writeFile(t, "k.yaml", text, 0o600))
-		if err != nil || c.Password != "pa55" || c.AuthURL != "http://k:5000/v3" || c.WWWAuthenticateURI != "http://k:5000/" ||
-			c.TokenCacheTime != 300 || c.ServiceType != "placement" || len(c.ServiceTokenRoles) != 1 || !c.Plain() {
-			t.Errorf("%s: Load() = %+v, %v; want password pa55, the plain URLs http://k:5000/v3 and http://k:5000/, and the defaults", name, c, err)
+		if err != nil {
+			t.Fatalf("%s: Load() = %v, want no error", name, err)
+		}
+		if c.Password != "pa55" {
+			t.Errorf("%s: got password %q, want pa55", name, string(c.Password))
+		}
+		if c.AuthURL != "http://k:5000/v3" || !c.Plain() {
+			t.Errorf("%s: AuthURL = %q, Plain() = %t; want http://k:5000/v3 and true", name, c.AuthURL, c.Plain())
+		}
+		if c.WWWAuthenticateURI != "http://k:5000/" {
+			t.Errorf("%s: WWWAuthenticateURI = %q, want http://k:5000/", name, c.WWWAuthenticateURI)
+		}
+		if c.TokenCacheTime != 300 {
+			t.Errorf("%s: TokenCacheTime = %v, want 300", name, c.TokenCacheTime)
+		}
+		if c.ServiceType != "placement" || len(c.ServiceTokenRoles) != 1 {
+			t.Errorf("%s: got service type %q and roles %q, want placement and one role", name, c.ServiceType, c.ServiceTokenRoles)
 		}
 	}
 	t.Setenv(PasswordVariable, "fr0m-the-environment")
@@ -36,8 +50,14 @@ func TestLoad(t *testing.T) {
 		t.Errorf("Load() = %+v, %v; want the password from the environment", c, err)
 	}
 	c, err := Load(writeFile(t, "k.yaml", "auth_url: https://k/identity/v3\nauth_type: v3applicationcredential\napplication_credential_id: i\n", 0o600))
-	if err != nil || c.ApplicationCredentialSecret != "fr0m-the-environment" || c.AuthURL != "https://k/identity/v3" || c.Plain() {
-		t.Errorf("Load() = %+v, %v; want the secret from the environment, and https://k/identity/v3, which is not plain", c, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := string(c.ApplicationCredentialSecret), "fr0m-the-environment"; got != want {
+		t.Errorf("got secret %q, want %q", got, want)
+	}
+	if c.AuthURL != "https://k/identity/v3" || c.Plain() {
+		t.Errorf("AuthURL = %q, Plain() = %t; want https://k/identity/v3 and false", c.AuthURL, c.Plain())
 	}
 }
 

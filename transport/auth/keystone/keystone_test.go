@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/transport/auth"
@@ -141,9 +143,15 @@ func TestIdentity(t *testing.T) {
 	w := newFixture(t, nil)
 	id, err := w.Authenticate(request(w.Issue(authtest.Grant{User: "u", Project: "p", Roles: []string{"reader", "member"}}),
 		"X-Roles", "admin", "X-User-Id", "root", "X-Project-Id", "other", "X-Identity-Status", "Confirmed", "Openstack-System-Scope", "all"))
-	if err != nil || id.User != "u" || id.Project != "p" || fmt.Sprint(id.Roles) != "[reader member]" || id.System ||
-		fmt.Sprint(id.Attributes) != "[user_domain_id=default project_domain_id=default]" || id.Domain != "" || id.Method != "keystone" {
-		t.Errorf("Authenticate() = %+v, %v; want keystone user u of project p in the default domain with the roles reader and member, whatever the headers say", id, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := auth.Identity{
+		User: "u", Project: "p", Roles: []string{"reader", "member"}, Method: "keystone",
+		Attributes: []string{"user_domain_id=default", "project_domain_id=default"},
+	}
+	if diff := cmp.Diff(want, id, cmpopts.IgnoreFields(auth.Identity{}, "Expires")); diff != "" {
+		t.Errorf("identity, which the headers must not affect (-want +got):\n%s", diff)
 	}
 	id, err = w.Authenticate(request(w.Issue(authtest.Grant{User: "u", System: true, Roles: []string{"admin"}})))
 	if err != nil || !id.System || id.Project != "" {
@@ -251,8 +259,14 @@ func TestServiceTokens(t *testing.T) {
 		w.wantStatus("a service's alone", request("", auth.ServiceTokenHeader, service), 401)
 		w.wantStatus("with a member's", request(token, auth.ServiceTokenHeader, member), map[bool]int{false: 200, true: 401}[required != &no])
 		id, err := w.Authenticate(request(token, auth.ServiceTokenHeader, service))
-		if err != nil || id.User != "u" || len(id.Roles) != 0 || !id.HasAttribute(auth.ServiceRoles, "service") || id.Attribute(auth.ServiceUser) != "nova" {
-			t.Errorf("a service's roles count for the user: %+v %v", id, err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if id.User != "u" || len(id.Roles) != 0 {
+			t.Errorf("got user %q with roles %q, want u without the service's roles", id.User, id.Roles)
+		}
+		if !id.HasAttribute(auth.ServiceRoles, "service") || id.Attribute(auth.ServiceUser) != "nova" {
+			t.Errorf("got attributes %q, want the service user nova with the role service", id.Attributes)
 		}
 	}
 }

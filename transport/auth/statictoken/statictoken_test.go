@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 	"go.yaml.in/yaml/v3"
 
@@ -82,8 +83,9 @@ func TestTokens(t *testing.T) {
 	token, e := New()
 	other, unlisted := New()
 	w := newFixture(t, nil, withIdentity(e))
-	if id := w.wantStatus("valid", token, 200); id.User != "nova" || id.Project != "service" || fmt.Sprint(id.Roles) != "[service]" || id.System || id.Method != "token" {
-		t.Errorf("identity = %+v; want user nova with project and role service, no system scope, and the method token", id)
+	want := auth.Identity{User: "nova", Project: "service", Roles: []string{"service"}, Method: "token"}
+	if diff := cmp.Diff(want, w.wantStatus("valid", token, 200)); diff != "" {
+		t.Errorf("identity (-want +got):\n%s", diff)
 	}
 	for range 5 {
 		w.wantStatus("again", token, 200)
@@ -246,8 +248,15 @@ func FuzzParse(f *testing.F) {
 func FuzzParseHash(f *testing.F) {
 	f.Add("$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA$c3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3Vtc3VtMTIz")
 	f.Fuzz(func(t *testing.T, text string) {
-		if h, err := parseHash(text); err == nil && (h.memory > maxMemoryKiB || h.passes > maxPasses || h.lanes > maxLanes || h.lanes == 0) {
-			t.Errorf("%q costs %+v", text, h)
+		h, err := parseHash(text)
+		if err != nil {
+			return
+		}
+		if h.memory > maxMemoryKiB || h.passes > maxPasses {
+			t.Errorf("%q takes %d KiB and %d passes, want at most %d and %d", text, h.memory, h.passes, maxMemoryKiB, maxPasses)
+		}
+		if h.lanes == 0 || h.lanes > maxLanes {
+			t.Errorf("%q has %d lanes, want 1 to %d", text, h.lanes, maxLanes)
 		}
 	})
 }

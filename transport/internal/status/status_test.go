@@ -2,11 +2,11 @@ package status
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/cluster"
@@ -141,8 +141,14 @@ func TestSummaryCountsOmittedHosts(t *testing.T) {
 		{Model: "H100 80GB", Total: 4, Free: 1, Claimed: 1, Unclaimed: 1, OutOfService: 1},
 	}
 	users := []wire.UserCount{{User: "bob", GPUs: 4}, {User: "eva", GPUs: 1}}
-	if len(s.Hosts) != 1 || s.OmittedHosts != 2 || s.Summary.Hosts != 3 || !slices.Equal(s.Summary.Models, models) || !slices.Equal(s.Summary.Users, users) {
-		t.Errorf("%d hosts, %d omitted, %+v", len(s.Hosts), s.OmittedHosts, s.Summary)
+	if len(s.Hosts) != 1 || s.OmittedHosts != 2 || s.Summary.Hosts != 3 {
+		t.Errorf("got %d hosts shown and %d omitted of %d, want 1 and 2 of 3", len(s.Hosts), s.OmittedHosts, s.Summary.Hosts)
+	}
+	if diff := cmp.Diff(models, s.Summary.Models); diff != "" {
+		t.Errorf("models (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(users, s.Summary.Users); diff != "" {
+		t.Errorf("users (-want +got):\n%s", diff)
 	}
 }
 

@@ -34,8 +34,11 @@ func TestOwnerFilter(t *testing.T) {
 		{"bob's is made", made("bob"), 0},
 	} {
 		r := audit.Record{Kind: audit.Change, User: "root", Client: "192.0.2.1", Targets: []string{other}, Changes: append([]audit.Value(nil), c.changes...)}
-		if keep := f.keep(&r); keep != (c.kept > 0) || len(r.Changes) != c.kept || r.Client != "" || r.Targets != nil {
-			t.Errorf("%s: keep = %v, with %+v", c.name, keep, r)
+		if keep := f.keep(&r); keep != (c.kept > 0) || len(r.Changes) != c.kept {
+			t.Errorf("%s: keep() = %t with %d changes, want %t with %d", c.name, keep, len(r.Changes), c.kept > 0, c.kept)
+		}
+		if r.Client != "" || r.Targets != nil {
+			t.Errorf("%s: got client %q and targets %q, want both removed", c.name, r.Client, r.Targets)
 		}
 	}
 }

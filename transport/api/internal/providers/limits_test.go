@@ -62,8 +62,12 @@ func TestUnpaginatedResponseLimits(t *testing.T) {
 		if !tooLarge && w.Code != http.StatusOK {
 			t.Errorf("%s: got %d %s, want 200", path, w.Code, w.Body)
 		}
-		if tooLarge && (got.Error == nil || got.Error.Code != wire.CodeTooLarge || got.Error.Field == "") {
-			t.Errorf("%s: got %s, want the error %s with a field", path, w.Body, wire.CodeTooLarge)
+		switch {
+		case !tooLarge:
+		case got.Error == nil || got.Error.Code != wire.CodeTooLarge:
+			t.Errorf("%s: got %s, want the error %s", path, w.Body, wire.CodeTooLarge)
+		case got.Error.Field == "":
+			t.Errorf("%s: got %s, want the error to name a field", path, w.Body)
 		}
 	}
 	if defaultLimits.treeProviders < 100_000 || defaultLimits.names < 100_000 {
