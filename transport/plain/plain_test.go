@@ -14,9 +14,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/simnet"
 )
 
 // testServer is an http.Server that runs with or without this package.
@@ -35,6 +36,29 @@ func startServer(t testing.TB, plain bool, s *http.Server) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return serveOn(t, l, plain, s)
+}
+
+// startSimulated starts s in memory, for a test in a synctest bubble. It also returns a function that connects to s.
+func startSimulated(t *testing.T, s *http.Server) (*testServer, func() net.Conn) {
+	t.Helper()
+	network := simnet.New(1)
+	l, err := network.Listen("server:80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serveOn(t, l, true, s), func() net.Conn {
+		c, err := network.Dial(t.Context(), "client:1", "server:80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(30 * time.Second))
+		return c
+	}
+}
+
+func serveOn(t testing.TB, l net.Listener, plain bool, s *http.Server) *testServer {
 	ts := &testServer{Server: s, addr: l.Addr().String()}
 	if plain {
 		ts.plain = Listen(s, l, 0, func(r *http.Request) bool { return r.URL.Path != "/left" })
@@ -248,32 +272,34 @@ func TestTruncatedBody(t *testing.T) {
 	if err := <-readErr; !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("reading a truncated body = %v; want %v", err, io.ErrUnexpectedEOF)
 	}
-	shortTimeout := startServer(t, true, &http.Server{ReadTimeout: 50 * time.Millisecond, Handler: handler})
-	for len(readErr) == 0 { // on a busy machine, the timeout may expire before the header arrives
-		c := dial(t, shortTimeout.addr)
+	synctest.Test(t, func(t *testing.T) {
+		_, connect := startSimulated(t, &http.Server{ReadTimeout: time.Second, Handler: handler})
+		c := connect()
 		fmt.Fprint(c, header)
 		awaitClosed(t, c)
-	}
+	})
 	if err, netErr := (<-readErr), net.Error(nil); !errors.As(err, &netErr) || !netErr.Timeout() {
 		t.Errorf("reading a stalled body = %v; want a timeout", err)
 	}
 }
 
 func TestTimeouts(t *testing.T) {
-	s := startServer(t, true, &http.Server{ReadHeaderTimeout: 50 * time.Millisecond, IdleTimeout: 100 * time.Millisecond, Handler: http.HandlerFunc(dumpRequest)})
-	for _, prefix := range []string{"", "GET / HT"} {
-		c := dial(t, s.addr)
-		fmt.Fprint(c, prefix)
-		awaitClosed(t, c)
-	}
-	for answered := false; !answered; { // on a busy machine, the request may arrive too late
-		c, start := dial(t, s.addr), time.Now()
-		fmt.Fprint(c, "GET /a HTTP/1.1\r\nHost: h\r\n\r\n")
-		answered = awaitClosed(t, c) > 0
-		if took := time.Since(start); answered && took < s.IdleTimeout {
-			t.Errorf("an idle connection is closed after %v", took)
+	synctest.Test(t, func(t *testing.T) {
+		s, connect := startSimulated(t, &http.Server{ReadHeaderTimeout: 50 * time.Millisecond, IdleTimeout: 100 * time.Millisecond, Handler: http.HandlerFunc(dumpRequest)})
+		for _, prefix := range []string{"", "GET / HT"} {
+			c := connect()
+			fmt.Fprint(c, prefix)
+			awaitClosed(t, c)
 		}
-	}
+		c, start := connect(), time.Now()
+		fmt.Fprint(c, "GET /a HTTP/1.1\r\nHost: h\r\n\r\n")
+		if awaitClosed(t, c) == 0 {
+			t.Error("got no response, want one")
+		}
+		if took := time.Since(start); took < s.IdleTimeout {
+			t.Errorf("an idle connection is closed after %v, want at least %v", took, s.IdleTimeout)
+		}
+	})
 }
 
 // awaitClosed reads until the server closes or resets the connection, and returns
@@ -289,52 +315,53 @@ func awaitClosed(t *testing.T, c net.Conn) int64 {
 
 // A disconnect cancels the request's context; a pipelined next request does not.
 func TestClientDisconnect(t *testing.T) {
-	slowtest.Skip(t)
-	contexts := make(chan context.Context, 1)
-	proceed := make(chan struct{})
-	s := startServer(t, true, &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		contexts <- r.Context()
-		select {
-		case <-r.Context().Done():
-		case <-proceed:
-		}
-	})})
-	const text = "PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\na"
-	c := dial(t, s.addr)
-	fmt.Fprint(c, text)
-	ctx := <-contexts
-	c.Close()
-	<-ctx.Done()
-
-	c = dial(t, s.addr)
-	fmt.Fprint(c, text)
-	<-contexts
-	waits := func() bool { // whether a goroutine is watching for a disconnect
-		s.plain.mu.Lock()
-		defer s.plain.mu.Unlock()
-		for pc := range s.plain.open {
-			pc.watch.mu.Lock()
-			defer pc.watch.mu.Unlock()
-			if pc.watch.done != nil {
-				return true
+	synctest.Test(t, func(t *testing.T) {
+		contexts := make(chan context.Context, 1)
+		proceed := make(chan struct{})
+		s, connect := startSimulated(t, &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			contexts <- r.Context()
+			select {
+			case <-r.Context().Done():
+			case <-proceed:
 			}
+		})})
+		const text = "PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\na"
+		c := connect()
+		fmt.Fprint(c, text)
+		ctx := <-contexts
+		c.Close()
+		<-ctx.Done()
+
+		c = connect()
+		fmt.Fprint(c, text)
+		<-contexts
+		waits := func() bool { // whether a goroutine is watching for a disconnect
+			s.plain.mu.Lock()
+			defer s.plain.mu.Unlock()
+			for pc := range s.plain.open {
+				pc.watch.mu.Lock()
+				defer pc.watch.mu.Unlock()
+				if pc.watch.done != nil {
+					return true
+				}
+			}
+			return false
 		}
-		return false
-	}
-	for !waits() {
-		time.Sleep(time.Millisecond)
-	}
-	fmt.Fprint(c, text)
-	proceed <- struct{}{}
-	in := bufio.NewReader(c)
-	if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
-		t.Fatalf("first response = %v, %v; want 200", r, err)
-	}
-	<-contexts
-	proceed <- struct{}{}
-	if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
-		t.Fatalf("second response = %v, %v; want 200", r, err)
-	}
+		for !waits() {
+			time.Sleep(time.Millisecond)
+		}
+		fmt.Fprint(c, text)
+		proceed <- struct{}{}
+		in := bufio.NewReader(c)
+		if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
+			t.Fatalf("first response = %v, %v; want 200", r, err)
+		}
+		<-contexts
+		proceed <- struct{}{}
+		if r, err := http.ReadResponse(in, nil); err != nil || r.StatusCode != http.StatusOK {
+			t.Fatalf("second response = %v, %v; want 200", r, err)
+		}
+	})
 }
 
 // A panic in a handler closes only its own connection.

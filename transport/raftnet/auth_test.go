@@ -12,12 +12,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -157,18 +157,12 @@ func TestWrongNodeAtAddress(t *testing.T) {
 // An untrusted client receives no protocol data, is counted and logged, and does
 // not disturb the port.
 func TestUntrustedPeersRejected(t *testing.T) {
-	slowtest.Skip(t)
 	noLeaks(t)
 	o, other := newTestCA(t), newTestCA(t)
 	var log buffer
-	port := func(handshake time.Duration) *Net {
-		return listen(t, "c", o.configFor("n2"), log.logger, func(c *Config) {
-			c.Limits.LogInterval, c.Limits.HandshakeTimeout = time.Nanosecond, handshake
-		})
-	}
-	// Use a long timeout for clients that send something, so that they are rejected
-	// for that even on a slow machine.
-	b, shortTimeout := port(testTimeout), port(300*time.Millisecond)
+	b := listen(t, "c", o.configFor("n2"), log.logger, func(c *Config) {
+		c.Limits.LogInterval, c.Limits.HandshakeTimeout = time.Nanosecond, testTimeout
+	})
 	b.Serve(handlerFunc(echoCaller))
 	hour := time.Now().Add(time.Hour)
 	for name, c := range map[string]struct {
@@ -184,14 +178,9 @@ func TestUntrustedPeersRejected(t *testing.T) {
 		"TLS 1.2":        {&tls.Config{MaxVersion: tls.VersionTLS12}, "version"},
 		"plain bytes":    {nil, "tls: first record does not look like a TLS handshake"},
 		"plain peer":     {nil, "tls: first record does not look like a TLS handshake"},
-		"silent":         {nil, ""},
 	} {
-		port := b
-		if name == "silent" {
-			port = shortTimeout
-		}
-		before := port.Stats().Handshakes
-		conn, err := net.Dial("tcp", port.Addr())
+		before := b.Stats().Handshakes
+		conn, err := net.Dial("tcp", b.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +203,7 @@ func TestUntrustedPeersRejected(t *testing.T) {
 			t.Errorf("%s: answered %q, %v", name, received, err)
 		}
 		conn.Close()
-		eventually(t, name+" is counted", func() bool { return port.Stats().Handshakes == before+1 })
+		eventually(t, name+" is counted", func() bool { return b.Stats().Handshakes == before+1 })
 		if !strings.Contains(log.String(), c.want) {
 			t.Errorf("%s: the log does not say %q:\n%s", name, c.want, log.String())
 		}
@@ -225,7 +214,7 @@ func TestUntrustedPeersRejected(t *testing.T) {
 	}
 	// The dialer also rejects a node of another CA, and one without TLS.
 	c := listen(t, "c", other.configFor("n2"))
-	plain := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 300 * time.Millisecond })
+	plain := listen(t, "c")
 	for name, n := range map[string]*Net{"another CA": c, "without TLS": plain} {
 		_, err := a.Call(testContext(t), n.Addr(), peer.VerbHello, nil)
 		wantCallError(t, err, false)
@@ -236,6 +225,18 @@ func TestUntrustedPeersRejected(t *testing.T) {
 	if strings.Contains(log.String(), "-----") {
 		t.Error("the log has a PEM block")
 	}
+}
+
+func TestSilentClientOfTLSPort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := listenSimulated(t, newTestCA(t).configFor("n1"))
+		start := time.Now()
+		wantEnded(t, n.dialRaw(t, ""))
+		wantElapsed(t, start, n.limits.HandshakeTimeout)
+		if got := n.Stats().Handshakes; got != 1 {
+			t.Errorf("got %d failed handshakes, want 1", got)
+		}
+	})
 }
 
 // A peer that is no longer trusted loses its open connections.
@@ -269,12 +270,5 @@ func TestRecheck(t *testing.T) {
 	if open(b) != 1 {
 		t.Errorf("%d connections", open(b))
 	}
-	eventually(t, "n3 sees that its connection is closed", func() bool {
-		ports[1].mu.Lock()
-		defer ports[1].mu.Unlock()
-		for l := range ports[1].conns {
-			return !isIdleAndOpen(l.raw)
-		}
-		return true
-	})
+	awaitClosedByPeer(t, ports[1])
 }

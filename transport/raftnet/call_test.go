@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster/peer"
@@ -160,51 +161,49 @@ func TestNotServing(t *testing.T) {
 }
 
 func TestDeadlinePropagates(t *testing.T) {
-	noLeaks(t)
-	a, b := listen(t, "c"), listen(t, "c")
-	type seen struct {
-		deadline time.Time
-		ok       bool
-	}
-	saw := make(chan seen, 1)
-	b.Serve(handlerFunc(func(ctx context.Context, _ peer.Verb, _ []byte) ([]byte, error) {
-		deadline, ok := ctx.Deadline()
-		saw <- seen{deadline, ok}
-		return nil, nil
-	}))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	want, _ := ctx.Deadline()
-	if _, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil); err != nil {
-		t.Fatal(err)
-	}
-	if got := recv(t, saw); !got.ok || got.deadline.Before(want.Add(-time.Millisecond)) || got.deadline.After(want.Add(10*time.Second)) {
-		t.Errorf("the handler's deadline is %v, the caller's %v", got, want)
-	}
-	if _, err := a.Call(context.Background(), b.Addr(), peer.VerbForward, nil); err != nil {
-		t.Fatal(err)
-	}
-	if got := recv(t, saw); got.ok {
-		t.Errorf("a call without a deadline has %v", got.deadline)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := listenSimulated(t), listenSimulated(t)
+		a.addIdleConn(t, b)
+		type seen struct {
+			deadline time.Time
+			ok       bool
+		}
+		saw := make(chan seen, 1)
+		b.Serve(handlerFunc(func(ctx context.Context, _ peer.Verb, _ []byte) ([]byte, error) {
+			deadline, ok := ctx.Deadline()
+			saw <- seen{deadline, ok}
+			return nil, nil
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		want, _ := ctx.Deadline()
+		if _, err := a.Call(ctx, b.Addr(), peer.VerbForward, nil); err != nil {
+			t.Fatal(err)
+		}
+		if got := recv(t, saw); !got.ok || !got.deadline.Equal(want) {
+			t.Errorf("the handler's deadline is %v, the caller's %v", got, want)
+		}
+		if _, err := a.Call(context.Background(), b.Addr(), peer.VerbForward, nil); err != nil {
+			t.Fatal(err)
+		}
+		if got := recv(t, saw); got.ok {
+			t.Errorf("a call without a deadline has %v", got.deadline)
+		}
+	})
 }
 
 func TestCallCancellation(t *testing.T) {
-	slowtest.Skip(t)
-	eachTransport(t, func(t *testing.T, secure func(*Config)) {
-		noLeaks(t)
-		a, b := listen(t, "c", secure), listen(t, "c", secure)
+	simulateEachTransport(t, func(t *testing.T, secure func(*Config)) {
+		a, b := listenSimulated(t, secure), listenSimulated(t, secure)
 		started, ended := make(chan struct{}, 1), make(chan error, 1)
-		b.Serve(handlerFunc(func(ctx context.Context, verb peer.Verb, _ []byte) ([]byte, error) {
-			if verb == peer.VerbHello {
-				return nil, nil
-			}
+		b.Serve(handlerFunc(func(ctx context.Context, _ peer.Verb, _ []byte) ([]byte, error) {
 			started <- struct{}{}
 			<-ctx.Done()
 			ended <- ctx.Err()
 			return nil, ctx.Err()
 		}))
 
+		a.addIdleConn(t, b)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			<-started
@@ -225,20 +224,12 @@ func TestCallCancellation(t *testing.T) {
 		}
 
 		// The deadline expires while the handler runs, and either side may notice
-		// first. Open a connection beforehand, so that the call is sent
-		// immediately.
-		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
-			t.Fatal(err)
-		}
-		eventually(t, "a call is sent before its deadline", func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-			defer cancel()
-			_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
-			failed, ok := errors.AsType[*peer.CallError](err)
-			// Sent is also set if the deadline closed the connection before the write.
-			opErr, _ := errors.AsType[*net.OpError](err)
-			return !ok || (failed.Sent && (opErr == nil || opErr.Op != "write"))
-		})
+		// first.
+		a.addIdleConn(t, b)
+		start := time.Now()
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		_, err = a.Call(ctx, b.Addr(), peer.VerbForward, nil)
 		var rejected *peer.Error
 		if !errors.As(err, &rejected) {
 			if failed := wantCallError(t, err, true); !errors.Is(failed, context.DeadlineExceeded) {
@@ -247,13 +238,14 @@ func TestCallCancellation(t *testing.T) {
 		}
 		recv(t, started)
 		recv(t, ended)
+		wantElapsed(t, start, time.Second)
 	})
 }
 
 func TestUnreachable(t *testing.T) {
 	noLeaks(t)
 	a := listen(t, "c")
-	for _, addr := range []string{"127.0.0.1:1", "no port", "", "127.0.0.1:99999"} {
+	for _, addr := range []string{"127.0.0.1:0", "no port", "", "127.0.0.1:99999"} {
 		_, err := a.Call(testContext(t), addr, peer.VerbHello, nil)
 		if failed := wantCallError(t, err, false); failed.Addr != addr {
 			t.Errorf("Call() = %v, with the address %q; want %q", err, failed.Addr, addr)
@@ -275,26 +267,38 @@ func TestUnreachable(t *testing.T) {
 		t.Errorf("Call() to an unresponsive peer = %v; want %v", err, context.DeadlineExceeded)
 	}
 	shortTimeout := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 20 * time.Millisecond })
-	// If TCP's connect is what times out, package net reports that as a context's deadline.
-	eventually(t, "a call connects before the handshake timeout", func() bool {
-		_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
-		opErr, ok := errors.AsType[*net.OpError](err)
-		return !ok || opErr.Op != "dial"
-	})
-	if failed := wantCallError(t, err, false); errors.Is(failed, context.DeadlineExceeded) || !errors.Is(failed, errHandshakeTimeout) {
-		t.Errorf("Call() = %v; want %v, and not the context's deadline", err, errHandshakeTimeout)
-	}
-	_, err = a.Raft().Dial("127.0.0.1:1", 20*time.Millisecond)
+	_, err = shortTimeout.Call(context.Background(), unresponsive.Addr().String(), peer.VerbHello, nil)
 	wantCallError(t, err, false)
-	start := time.Now()
+	// If TCP's connect is what times out, package net reports that as a context's deadline.
+	if opErr, ok := errors.AsType[*net.OpError](err); !ok || opErr.Op != "dial" {
+		if errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errHandshakeTimeout) {
+			t.Errorf("Call() = %v; want %v, and not the context's deadline", err, errHandshakeTimeout)
+		}
+	}
+	_, err = a.Raft().Dial("127.0.0.1:0", 20*time.Millisecond)
+	wantCallError(t, err, false)
 	_, err = a.raftDial(unresponsive.Addr().String(), 20*time.Millisecond)
 	wantCallError(t, err, false)
-	if took := time.Since(start); took > testTimeout/2 {
-		t.Errorf("dialing took %v", took)
-	}
 	if len(a.pool.peers) != 0 {
 		t.Errorf("%d addresses are remembered", len(a.pool.peers))
 	}
+}
+
+func TestDialTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := listenSimulated(t), listenSimulated(t)
+		start := time.Now()
+		_, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil)
+		if failed := wantCallError(t, err, false); errors.Is(failed, context.DeadlineExceeded) || !errors.Is(failed, errHandshakeTimeout) {
+			t.Errorf("Call() = %v; want %v, and not the context's deadline", err, errHandshakeTimeout)
+		}
+		wantElapsed(t, start, a.limits.HandshakeTimeout)
+
+		start = time.Now()
+		_, err = a.raftDial(b.Addr(), time.Second)
+		wantCallError(t, err, false)
+		wantElapsed(t, start, time.Second)
+	})
 }
 
 func TestManyCalls(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -31,6 +32,22 @@ func eventually(t *testing.T, what string, condition func() bool) {
 			t.Fatalf("in vain waited until %s", what)
 		}
 	}
+}
+
+// awaitClosedByPeer waits until the kernel reports every connection of n as closed by the other side. Not every system
+// delivers that at once, even on loopback.
+func awaitClosedByPeer(t *testing.T, n *Net) {
+	t.Helper()
+	eventually(t, "the peer's close has arrived", func() bool {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for l := range n.conns {
+			if isIdleAndOpen(l.raw) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // noLeaks checks that the test leaves no goroutines behind. Call it first, so that
@@ -253,7 +270,7 @@ func TestUseAfterClose(t *testing.T) {
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
 		t.Errorf("Call() after Close = %v; want %v", err, ErrClosed)
 	}
-	_, err = a.Raft().Dial("127.0.0.1:1", time.Second)
+	_, err = a.Raft().Dial("127.0.0.1:0", time.Second)
 	if failed := wantCallError(t, err, false); !errors.Is(failed, ErrClosed) {
 		t.Errorf("Dial() after Close = %v; want %v", err, ErrClosed)
 	}
@@ -268,17 +285,20 @@ func TestUseAfterClose(t *testing.T) {
 // A handler that ignores its context is reported and does not block Close forever,
 // even if it calls Close itself.
 func TestCloseWithBlockedHandler(t *testing.T) {
-	noLeaks(t)
-	a := listen(t, "c")
-	b := listen(t, "c", func(c *Config) { c.Limits.CloseTimeout = 20 * time.Millisecond })
-	closed := make(chan error, 1)
-	b.Serve(handlerFunc(func(context.Context, peer.Verb, []byte) ([]byte, error) {
-		closed <- b.Close()
-		return nil, nil
-	}))
-	_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
-	wantCallError(t, err, true)
-	if err := recv(t, closed); err == nil || !strings.Contains(err.Error(), "1 peer requests") {
-		t.Errorf("Close returned %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		a, b := listenSimulated(t), listenSimulated(t)
+		a.addIdleConn(t, b)
+		start := time.Now()
+		closed := make(chan error, 1)
+		b.Serve(handlerFunc(func(context.Context, peer.Verb, []byte) ([]byte, error) {
+			closed <- b.Close()
+			return nil, nil
+		}))
+		_, err := a.Call(testContext(t), b.Addr(), peer.VerbTerm, nil)
+		wantCallError(t, err, true)
+		if err := recv(t, closed); err == nil || !strings.Contains(err.Error(), "1 peer requests") {
+			t.Errorf("Close returned %v", err)
+		}
+		wantElapsed(t, start, b.limits.CloseTimeout)
+	})
 }

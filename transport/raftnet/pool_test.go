@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -69,15 +68,21 @@ func TestCallsPerPeerLimit(t *testing.T) {
 }
 
 func TestIdleConnections(t *testing.T) {
-	eachTransport(t, func(t *testing.T, secure func(*Config)) {
-		noLeaks(t)
-		a := listen(t, "c", secure, func(c *Config) { c.Limits.CallIdleTimeout = 30 * time.Millisecond })
-		b := listen(t, "c", secure)
+	simulateEachTransport(t, func(t *testing.T, secure func(*Config)) {
+		a, b := listenSimulated(t, secure), listenSimulated(t, secure)
+		a.addIdleConn(t, b)
 		b.Serve(handlerFunc(echo))
 		if _, err := a.Call(testContext(t), b.Addr(), peer.VerbHello, nil); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the idle connection is closed", func() bool { return b.Stats().CallConns == 0 })
+		time.Sleep(a.limits.CallIdleTimeout - time.Second)
+		if got := b.Stats().CallConns; got != 1 {
+			t.Errorf("got %d connections before the idle timeout, want 1", got)
+		}
+		time.Sleep(2 * time.Second)
+		if got := b.Stats().CallConns; got != 0 {
+			t.Errorf("got %d connections after the idle timeout, want 0", got)
+		}
 		a.pool.mu.Lock()
 		defer a.pool.mu.Unlock()
 		if len(a.pool.peers) != 0 {
@@ -90,16 +95,9 @@ func TestIdleConnections(t *testing.T) {
 // would keep it.
 func TestAcceptorClosesIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := listen(t, "c")
-		// The bubble's clock would stand still while a goroutine waits on a socket.
-		n.listener.Close()
+		n := listenSimulated(t)
 		n.Serve(handlerFunc(echo))
-		client, server := net.Pipe()
-		defer client.Close()
-		n.handshakes <- struct{}{}
-		n.running.Add(1)
-		go n.handleConn(n.track(server))
-		fmt.Fprint(client, "TNRN\x02\x02\x01c\x00")
+		client := n.dialRaw(t, "TNRN\x02\x02\x01c\x00")
 		wantBytes(t, client, "TNRN\x02\x00\x00\x00")
 
 		time.Sleep(n.limits.CallIdleTimeout) // virtual; the call must restart the timeout
@@ -131,6 +129,7 @@ func TestRedialAfterAcceptorCloses(t *testing.T) {
 		}
 		b.closeConns(func(*trackedConn) bool { return true })
 		eventually(t, "the connection is closed", func() bool { return b.Stats().CallConns == 0 })
+		awaitClosedByPeer(t, a)
 	}
 }
 
@@ -231,6 +230,7 @@ func TestPeerRestarts(t *testing.T) {
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
 			}
+			awaitClosedByPeer(t, a)
 			b = listen(t, "c", secure, func(c *Config) { c.Listen = addr })
 		}
 	})

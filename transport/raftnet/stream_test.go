@@ -6,13 +6,13 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // raftDial is Dial with a plain address.
@@ -134,28 +134,13 @@ func wantEnded(t *testing.T, conns ...net.Conn) {
 }
 
 func TestStream(t *testing.T) {
-	slowtest.Skip(t)
-	eachTransport(t, func(t *testing.T, secure func(*Config)) {
-		noLeaks(t)
-		const handshake = 500 * time.Millisecond
-		short := func(c *Config) { c.Limits.HandshakeTimeout = handshake }
-		a, b := listen(t, "c", secure, short), listen(t, "c", secure, short)
-		// On a busy machine, b may drop a stream in its handshake, or before it is accepted.
-		var client, server net.Conn
-		eventually(t, "a stream is accepted within the handshake timeout", func() bool {
-			if b.Stats().RaftStreams == 0 {
-				var err error
-				if client, err = a.raftDial(b.Addr(), testTimeout); err != nil {
-					t.Log(err)
-				}
-			}
-			select {
-			case server = <-b.streams.accepted:
-				return true
-			default:
-				return false
-			}
-		})
+	simulateEachTransport(t, func(t *testing.T, secure func(*Config)) {
+		a, b := listenSimulated(t, secure), listenSimulated(t, secure)
+		client := newRaftConn(a.handshakeWith(t, b, kindRaft))
+		server, err := b.Raft().Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
 		exchange := func() {
 			for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
 				go ends[0].Write([]byte("hello"))
@@ -167,7 +152,7 @@ func TestStream(t *testing.T) {
 		}
 		exchange()
 		// No handshake deadline may remain after the handshake timeout has passed.
-		if err := client.SetReadDeadline(time.Now().Add(handshake)); err != nil {
+		if err := client.SetReadDeadline(time.Now().Add(2 * b.limits.HandshakeTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		var timeout net.Error
@@ -222,17 +207,16 @@ func TestStreamLayerClose(t *testing.T) {
 }
 
 func TestStreamNeverAccepted(t *testing.T) {
-	noLeaks(t)
-	a := listen(t, "c")
-	b := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 300 * time.Millisecond })
-	var conn net.Conn
-	eventually(t, "a handshake ends within its timeout", func() bool {
-		var err error
-		conn, err = a.raftDial(b.Addr(), testTimeout)
-		return err == nil
+	synctest.Test(t, func(t *testing.T) {
+		a, b := listenSimulated(t), listenSimulated(t)
+		start := time.Now()
+		wantEnded(t, a.handshakeWith(t, b, kindRaft))
+		wantElapsed(t, start, b.limits.HandshakeTimeout)
+		synctest.Wait()
+		if got := b.Stats().RaftStreams; got != 0 {
+			t.Errorf("got %d streams, want 0", got)
+		}
 	})
-	wantEnded(t, conn)
-	eventually(t, "its place is free", func() bool { return b.Stats().RaftStreams == 0 })
 }
 
 func TestCloseEndsStreams(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func echoAnd(then func()) handlerFunc {
@@ -129,41 +129,39 @@ func TestGarbage(t *testing.T) {
 }
 
 func TestSlowHandshakes(t *testing.T) {
-	slowtest.Skip(t)
-	noLeaks(t)
-	n := listen(t, "c", func(c *Config) { c.Limits.HandshakeTimeout = 500 * time.Millisecond })
-	n.Serve(handlerFunc(echo))
-	var slow []net.Conn
-	for _, data := range []string{"", "T", "TNRN", "TNRN\x02\x02", "TNRN\x02\x02\x05ab", "TNRN\x02\x02\x02ab"} {
-		slow = append(slow, dialRaw(t, n, data))
-	}
-	dripping := dialRaw(t, n, "T")
-	stop := make(chan struct{})
-	defer close(stop)
-	go func() { // each byte arrives in time, but the whole preamble does not
-		for _, b := range appendPreamble(nil, preamble{kind: kindCall, clusterID: strings.Repeat("c", maxClusterIDLen)})[1:] {
-			select {
-			case <-stop:
-				return
-			case <-time.After(100 * time.Millisecond):
-			}
-			if _, err := dripping.Write([]byte{b}); err != nil {
-				return
-			}
+	synctest.Test(t, func(t *testing.T) {
+		n := listenSimulated(t)
+		start := time.Now()
+		n.Serve(handlerFunc(echo))
+		var slow []net.Conn
+		for _, data := range []string{"", "T", "TNRN", "TNRN\x02\x02", "TNRN\x02\x02\x05ab", "TNRN\x02\x02\x02ab"} {
+			slow = append(slow, n.dialRaw(t, data))
 		}
-	}()
-	var failed uint64 // on a busy machine, a proper handshake can time out too
-	eventually(t, "a call succeeds", func() bool {
-		_, err := n.Call(testContext(t), n.Addr(), peer.VerbHello, nil)
-		if err != nil {
-			failed++
+		dripping := n.dialRaw(t, "T")
+		stop := make(chan struct{})
+		defer close(stop)
+		go func() { // each byte arrives in time, but the whole preamble does not
+			for _, b := range appendPreamble(nil, preamble{kind: kindCall, clusterID: strings.Repeat("c", maxClusterIDLen)})[1:] {
+				select {
+				case <-stop:
+					return
+				case <-time.After(100 * time.Millisecond):
+				}
+				if _, err := dripping.Write([]byte{b}); err != nil {
+					return
+				}
+			}
+		}()
+		n.addIdleConn(t, n)
+		if _, err := n.Call(testContext(t), n.Addr(), peer.VerbHello, nil); err != nil {
+			t.Errorf("Call() during slow handshakes = %v, want success", err)
 		}
-		return err == nil
-	})
-	wantEnded(t, append(slow, dripping)...)
-	eventually(t, "all are counted", func() bool {
-		counted := n.Stats().Handshakes
-		return counted >= 7 && counted <= 7+failed
+		wantElapsed(t, start, 0)
+		wantEnded(t, append(slow, dripping)...)
+		wantElapsed(t, start, n.limits.HandshakeTimeout)
+		if got := n.Stats().Handshakes; got != 7 {
+			t.Errorf("got %d failed handshakes, want 7", got)
+		}
 	})
 }
 
@@ -207,21 +205,28 @@ func TestHandshakesMax(t *testing.T) {
 
 // A peer stalls in the middle of a request.
 func TestSlowRequest(t *testing.T) {
-	noLeaks(t)
-	n := listen(t, "c", func(c *Config) { c.Limits.CallReadTimeout = 30 * time.Millisecond })
-	n.Serve(handlerFunc(echo))
-	for _, data := range []string{"\x03", "\x03\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x05hell"} {
-		conn := dialRaw(t, n, "TNRN\x02\x02\x01c\x00"+data)
-		wantBytes(t, conn, "TNRN\x02\x00\x00\x00")
-		wantEnded(t, conn)
-	}
-	eventually(t, "their places are free", func() bool { return n.Stats().CallsInFlight == 0 && n.Stats().CallConns == 0 })
-	if got := n.callBytes.Load(); got != 0 {
-		t.Errorf("%d bytes are still accounted for", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := listenSimulated(t)
+		n.Serve(handlerFunc(echo))
+		for _, data := range []string{"\x03", "\x03\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x05hell"} {
+			start := time.Now()
+			conn := n.dialRaw(t, "TNRN\x02\x02\x01c\x00"+data)
+			wantBytes(t, conn, "TNRN\x02\x00\x00\x00")
+			wantEnded(t, conn)
+			wantElapsed(t, start, n.limits.CallReadTimeout)
+		}
+		synctest.Wait()
+		if s := n.Stats(); s.CallsInFlight != 0 || s.CallConns != 0 {
+			t.Errorf("got %d calls in flight and %d connections, want none", s.CallsInFlight, s.CallConns)
+		}
+		if got := n.callBytes.Load(); got != 0 {
+			t.Errorf("%d bytes are still accounted for", got)
+		}
+	})
 }
 
-// A peer does not read its responses.
+// A peer does not read its responses. This needs real time: the blocked write holds a mutex, which would stop a
+// bubble's clock.
 func TestResponseNeverRead(t *testing.T) {
 	noLeaks(t)
 	n := listen(t, "c", func(c *Config) { c.Limits.CallWriteTimeout = 30 * time.Millisecond })

@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -194,6 +195,19 @@ func startInMemory(t testing.TB, nodes int, opts ...client.Option) (*fakeCluster
 		cluster.joinInMemory()
 	}
 	return cluster, connect(t, cluster.endpoints(), append(opts, client.WithHTTPClient(&http.Client{Transport: cluster}))...)
+}
+
+// newSimulatedServer returns an unstarted server in memory, and a transport that reaches it at every address. They are
+// for a test in a synctest bubble that needs net/http's connections.
+func newSimulatedServer(t *testing.T, h http.Handler) (*httptest.Server, *http.Transport) {
+	t.Helper()
+	const addr = "127.0.0.1:8778" // httptest's certificate covers this host
+	network := simnet.New(1)
+	server := &httptest.Server{Listener: must(network.Listen(addr))(t), Config: &http.Server{Handler: h}}
+	t.Cleanup(server.Close)
+	return server, &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return network.Dial(ctx, "127.0.0.1:40000", addr)
+	}}
 }
 
 func connect(t testing.TB, endpoints []string, opts ...client.Option) *client.Client {

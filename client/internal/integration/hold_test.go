@@ -18,7 +18,6 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -78,14 +77,17 @@ func (r *renewing) renewals() int {
 	return len(r.asked)
 }
 
+// longBackoff keeps an outage of minutes from causing thousands of requests.
+var longBackoff = client.WithBackoff(100*time.Millisecond, time.Second)
+
 // holding runs a test in a bubble, with a farm of three GPUs.
-func holding(t *testing.T, test func(t *testing.T, r *renewing, c *client.Client)) {
+func holding(t *testing.T, test func(t *testing.T, r *renewing, c *client.Client), opts ...client.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &renewing{fakeCluster: newMemoryCluster()}
 		// By default, the store's time would stand still until it reaches that of earlier tests.
 		r.nodes[0].Node.Clock = func(uint64) tree.Time { return tree.Time(time.Now().UnixMicro()) }
-		c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))
+		c := connect(t, r.endpoints(), append(opts, client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}))...)
 		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "host"}))(t)
 		for _, name := range []string{"gpu-1", "gpu-2", "gpu-3"} {
 			must(c.Populate(t.Context(), wire.PopulateProvider{Name: name, Parent: "host", Inventories: map[string]wire.Inventory{"PGPU": {Total: 1}}}))(t)
@@ -183,7 +185,6 @@ func TestHoldIsReleasedByAnother(t *testing.T) {
 // With locks, no silence stops the holder. What the store released meanwhile is claimed again,
 // unless another one has it.
 func TestFencedHold(t *testing.T) {
-	slowtest.Skip(t)
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		f := gpus(1)
 		f.Name = "job"
@@ -212,12 +213,11 @@ func TestFencedHold(t *testing.T) {
 			t.Errorf("Consumer(job) = %+v; want consumer %s with 1 allocation", now, first.Chosen().Consumer)
 		}
 		ok(t, first.Release(t.Context()))
-	})
+	}, longBackoff)
 }
 
 func TestHoldWaits(t *testing.T) {
-	slowtest.Skip(t)
-	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		all := must(c.Hold(t.Context(), gpus(3), client.HoldOptions{}))(t)
 		began := time.Now()
 		_, err := c.Hold(t.Context(), gpus(1), client.HoldOptions{})
@@ -227,6 +227,13 @@ func TestHoldWaits(t *testing.T) {
 		if d := time.Since(began); d != time.Minute {
 			t.Errorf("gave up after %v", d)
 		}
+		// The fake store polls. Slow responses, until shortly before the release, save thousands of searches.
+		r.nodes[0].Always(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			r.serve(store, w, q)
+			if q.URL.Path == "/v1/claims" && time.Since(began) < 11*time.Minute-5*time.Second {
+				time.Sleep(4 * time.Second)
+			}
+		})
 		told := 0
 		time.AfterFunc(10*time.Minute, func() { ok(t, all.Release(context.Background())) })
 		one := must(c.Hold(t.Context(), gpus(1), client.HoldOptions{Wait: -1, Waiting: func(wire.Waiting) { told++ }}))(t)
@@ -288,7 +295,6 @@ func TestHoldWaitsForRenewalOfNearlyExpiredLease(t *testing.T) {
 // The first response is lost, and the retry gets it again much later. The lease still counts from
 // the first request.
 func TestHoldLeaseCountsFromFirstRequest(t *testing.T) {
-	slowtest.Skip(t)
 	for name, ended := range map[string]bool{"claim exists": false, "claim has ended": true} {
 		t.Run(name, func(t *testing.T) {
 			holding(t, func(t *testing.T, r *renewing, c *client.Client) {
@@ -308,7 +314,7 @@ func TestHoldLeaseCountsFromFirstRequest(t *testing.T) {
 					t.Errorf("%d renewals before Hold returned, want 1", r.renewals())
 				}
 				ok(t, h.Release(t.Context()))
-			})
+			}, longBackoff)
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -315,50 +316,52 @@ func TestPages(t *testing.T) {
 }
 
 func TestConsistency(t *testing.T) {
-	cluster, c := start(t, 1)
-	n := cluster.nodes[0]
-	query := func(ctx context.Context, c *client.Client) string {
-		t.Helper()
-		must(c.ResourceClasses(ctx))(t)
-		all := n.requests()
-		return all[len(all)-1].query
-	}
-	if got := query(t.Context(), c); got != "consistency=linearizable" {
-		t.Errorf("default: %q", got)
-	}
-	session := client.WithConsistency(t.Context(), wire.Session)
-	if got := query(session, c); got != "consistency=session&index=0" {
-		t.Errorf("session before anything was seen: %q", got)
-	}
-	must(c.CreateProvider(t.Context(), root("a")))(t) // index 1
-	if got := query(session, c); got != "consistency=session&index=1" || c.Index() != 1 {
-		t.Errorf("session after a write: %q, index %d", got, c.Index())
-	}
-	other := connect(t, cluster.endpoints(), client.WithDefaultConsistency(wire.Session))
-	must(other.CreateProvider(t.Context(), root("b")))(t) // index 2
-	if got := query(client.WithConsistency(t.Context(), wire.Stale), c); got != "consistency=stale" || c.Index() != 2 {
-		t.Errorf("stale: %q, index %d", got, c.Index())
-	}
-	if got := query(session, c); got != "consistency=session&index=2" {
-		t.Errorf("session after a read that showed 2: %q", got)
-	}
-	if got := query(t.Context(), other); got != "consistency=session&index=2" {
-		t.Errorf("session by default: %q", got)
-	}
-	must(c.CreateProvider(t.Context(), root("c")))(t) // index 3
-	if got := query(client.WithMinIndex(t.Context(), 3), other); got != "consistency=session&index=3" {
-		t.Errorf("session from another client's index: %q", got)
-	}
-	_, err := c.CreateProvider(t.Context(), root("c"))
-	wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
-	if c.Index() != 4 {
-		t.Errorf("index %d after a refusal at 4", c.Index())
-	}
-	ctx := client.WithMinIndex(client.WithConsistency(within(t, 50*time.Millisecond), wire.Session), 99)
-	_, err = c.Provider(ctx, "a")
-	wantError(t, err, wire.NotApplied, wire.CodeDeadline)
-	_, err = c.Provider(client.WithConsistency(t.Context(), "eventual"), "a")
-	wantError(t, err, wire.Rejected, wire.CodeInvalid)
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 1)
+		n := cluster.nodes[0]
+		query := func(ctx context.Context, c *client.Client) string {
+			t.Helper()
+			must(c.ResourceClasses(ctx))(t)
+			all := n.requests()
+			return all[len(all)-1].query
+		}
+		if got := query(t.Context(), c); got != "consistency=linearizable" {
+			t.Errorf("default: %q", got)
+		}
+		session := client.WithConsistency(t.Context(), wire.Session)
+		if got := query(session, c); got != "consistency=session&index=0" {
+			t.Errorf("session before anything was seen: %q", got)
+		}
+		must(c.CreateProvider(t.Context(), root("a")))(t) // index 1
+		if got := query(session, c); got != "consistency=session&index=1" || c.Index() != 1 {
+			t.Errorf("session after a write: %q, index %d", got, c.Index())
+		}
+		other := connect(t, cluster.endpoints(), client.WithHTTPClient(&http.Client{Transport: cluster}), client.WithDefaultConsistency(wire.Session))
+		must(other.CreateProvider(t.Context(), root("b")))(t) // index 2
+		if got := query(client.WithConsistency(t.Context(), wire.Stale), c); got != "consistency=stale" || c.Index() != 2 {
+			t.Errorf("stale: %q, index %d", got, c.Index())
+		}
+		if got := query(session, c); got != "consistency=session&index=2" {
+			t.Errorf("session after a read that showed 2: %q", got)
+		}
+		if got := query(t.Context(), other); got != "consistency=session&index=2" {
+			t.Errorf("session by default: %q", got)
+		}
+		must(c.CreateProvider(t.Context(), root("c")))(t) // index 3
+		if got := query(client.WithMinIndex(t.Context(), 3), other); got != "consistency=session&index=3" {
+			t.Errorf("session from another client's index: %q", got)
+		}
+		_, err := c.CreateProvider(t.Context(), root("c"))
+		wantError(t, err, wire.Rejected, wire.CodeDuplicateName)
+		if c.Index() != 4 {
+			t.Errorf("index %d after a refusal at 4", c.Index())
+		}
+		ctx := client.WithMinIndex(client.WithConsistency(within(t, 50*time.Millisecond), wire.Session), 99)
+		_, err = c.Provider(ctx, "a")
+		wantError(t, err, wire.NotApplied, wire.CodeDeadline)
+		_, err = c.Provider(client.WithConsistency(t.Context(), "eventual"), "a")
+		wantError(t, err, wire.Rejected, wire.CodeInvalid)
+	})
 }
 
 func TestWithEndpoint(t *testing.T) {

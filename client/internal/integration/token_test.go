@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -116,13 +115,23 @@ func TestTokenIsNotLeaked(t *testing.T) {
 		t.Errorf("redirected with %q", got)
 	}
 	// A leader whose address must not receive the token is skipped.
-	url, _ = tokenServer(t, refusing(wire.CodeNoLeader, wire.HeaderLeader, "http://192.0.2.1:1"))
-	if c, err = client.New([]string{url}, client.WithToken("secret-token"), client.WithTimeout(20*time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Traits(t.Context()); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const leader = "192.0.2.1:1"
+		var requests atomic.Int64
+		server, transport := newSimulatedServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Host == leader {
+				t.Errorf("got a request for %s, want none", leader)
+			}
+			if requests.Add(1) == 1 {
+				refusing(wire.CodeNoLeader, wire.HeaderLeader, "http://"+leader)(w)
+				return
+			}
+			_, _ = w.Write([]byte(`{"names": []}`))
+		}))
+		server.Start()
+		c := connect(t, []string{server.URL}, client.WithToken("secret-token"), client.WithHTTPClient(&http.Client{Transport: transport}))
+		must(c.Traits(t.Context()))(t)
+	})
 }
 
 func TestAuthErrorMapping(t *testing.T) {
@@ -147,18 +156,18 @@ func TestAuthErrorMapping(t *testing.T) {
 
 // A rate-limited call waits for Retry-After.
 func TestRateLimited(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	url, tokens := tokenServer(t, refusing(wire.CodeRateLimited, "Retry-After", "1"))
-	c, err := client.New([]string{url}, client.WithBackoff(time.Millisecond, 2*time.Millisecond))
-	if err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if _, err := c.Traits(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if d := time.Since(began); d < time.Second || len(tokens()) != 2 {
-		t.Errorf("again after %v", d)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 1)
+		cluster.nodes[0].fail(func(_ http.Handler, w http.ResponseWriter, _ *http.Request) {
+			refusing(wire.CodeRateLimited, "Retry-After", "1")(w)
+		})
+		start := time.Now()
+		must(c.Traits(t.Context()))(t)
+		if took := time.Since(start); took < time.Second {
+			t.Errorf("the call took %v, want at least 1s", took)
+		}
+		if got := len(cluster.nodes[0].requests()); got != 2 {
+			t.Errorf("got %d requests, want 2", got)
+		}
+	})
 }

@@ -111,32 +111,18 @@ func TestPeerRespondsTwice(t *testing.T) {
 	}
 }
 
-// closeNotifier reports when the client closes a connection.
-type closeNotifier struct {
-	net.Conn
-	notify func()
-}
-
-func (c closeNotifier) Close() error {
-	defer c.notify()
-	return c.Conn.Close()
-}
-
 func TestWriteAfterNodeClosedIsNotApplied(t *testing.T) {
-	server := httptest.NewServer(api.New(storetest.New(), api.Config{}))
-	closed, notify := context.WithCancel(t.Context())
-	defer notify()
-	transport := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
-		return closeNotifier{conn, notify}, err
-	}}
-	c := connect(t, []string{server.URL}, client.WithHTTPClient(&http.Client{Transport: transport}))
-	must(c.CreateProvider(t.Context(), root("a")))(t)
-	server.Close()
-	<-closed.Done()
-	if _, err := c.CreateProvider(within(t, 300*time.Millisecond), root("b")); !client.IsNotApplied(err) {
-		t.Errorf("got %v, want not applied", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		server, transport := newSimulatedServer(t, api.New(storetest.New(), api.Config{}))
+		server.Start()
+		c := connect(t, []string{server.URL}, client.WithHTTPClient(&http.Client{Transport: transport}))
+		must(c.CreateProvider(t.Context(), root("a")))(t)
+		server.Close()
+		synctest.Wait() // until the client has closed its connection
+		if _, err := c.CreateProvider(within(t, 300*time.Millisecond), root("b")); !client.IsNotApplied(err) {
+			t.Errorf("got %v, want not applied", err)
+		}
+	})
 }
 
 func TestHTTP2AndTraceHooks(t *testing.T) {

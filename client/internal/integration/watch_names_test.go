@@ -9,16 +9,18 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // line forwards requests, and can cut watches.
 type line struct {
+	next http.RoundTripper
+
 	mu    sync.Mutex
 	cut   bool // no watch comes through
 	gone  bool // the next watch fails with changes_gone
@@ -27,7 +29,7 @@ type line struct {
 
 func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path != "/v1/watch" {
-		return http.DefaultTransport.RoundTrip(r)
+		return l.next.RoundTrip(r)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +43,7 @@ func (l *line) RoundTrip(r *http.Request) (*http.Response, error) {
 			Body: io.NopCloser(strings.NewReader(`{"error":{"kind":"rejected","code":"changes_gone","message":"list again"}}`)),
 		}, nil
 	}
-	answer, err := http.DefaultTransport.RoundTrip(r)
+	answer, err := l.next.RoundTrip(r)
 	if err == nil {
 		l.lines = append(l.lines, answer.Body)
 	}
@@ -66,47 +68,49 @@ func (l *line) lose(gone bool, do func()) {
 // A mirror follows its provider, and a watch its consumer, even if these were renamed
 // or removed while the connection was down.
 func TestWatchOutlivesNames(t *testing.T) {
-	slowtest.Skip(t)
 	for _, gone := range []bool{false, true} {
-		l := &line{}
-		c := checked[*client.Client](t)(client.New([]string{clienttest.New(t).URL}, client.WithHTTPClient(&http.Client{Transport: l})))
-		defer c.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		defer cancel()
-		result := checked[wire.Result](t)
-		result(c.CreateProvider(ctx, wire.CreateProvider{Name: "rack"}))
-		result(c.CreateProvider(ctx, wire.CreateProvider{Name: "host", Parent: "rack"}))
-		m := client.NewMirror(c, "rack")
-		ended := make(chan error, 1)
-		go func() { ended <- m.Run(ctx) }()
-		holds := func(index uint64, want ...string) {
-			t.Helper()
-			waited := make(chan error, 1)
-			go func() { waited <- m.Wait(ctx, index) }()
-			select {
-			case err := <-waited:
-				if err != nil {
-					t.Fatalf("waiting for %d at %d: %v", index, m.Index(), err)
+		synctest.Test(t, func(t *testing.T) {
+			store := clienttest.InMemory()
+			l := &line{next: store}
+			c := checked[*client.Client](t)(client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: l})))
+			defer c.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			result := checked[wire.Result](t)
+			result(c.CreateProvider(ctx, wire.CreateProvider{Name: "rack"}))
+			result(c.CreateProvider(ctx, wire.CreateProvider{Name: "host", Parent: "rack"}))
+			m := client.NewMirror(c, "rack")
+			ended := make(chan error, 1)
+			go func() { ended <- m.Run(ctx) }()
+			holds := func(index uint64, want ...string) {
+				t.Helper()
+				waited := make(chan error, 1)
+				go func() { waited <- m.Wait(ctx, index) }()
+				select {
+				case err := <-waited:
+					if err != nil {
+						t.Fatalf("waiting for %d at %d: %v", index, m.Index(), err)
+					}
+				case err := <-ended:
+					t.Fatalf("changes gone: %t: the copy ended: %v", gone, err)
 				}
-			case err := <-ended:
-				t.Fatalf("changes gone: %t: the copy ended: %v", gone, err)
+				var names []string
+				for _, p := range m.Providers() {
+					names = append(names, p.Name)
+				}
+				if !slices.Equal(names, want) {
+					t.Errorf("changes gone: %t: at %d: %v, want %v", gone, index, names, want)
+				}
 			}
-			var names []string
-			for _, p := range m.Providers() {
-				names = append(names, p.Name)
-			}
-			if !slices.Equal(names, want) {
-				t.Errorf("changes gone: %t: at %d: %v, want %v", gone, index, names, want)
-			}
-		}
-		holds(2, "host", "rack")
-		var last wire.Result
-		l.lose(gone, func() { last = result(c.RenameProvider(ctx, "rack", "row")) })
-		holds(last.Index, "host", "row")
-		l.lose(gone, func() { last = result(c.RemoveSubtree(ctx, "row")) })
-		holds(last.Index)
-		last = result(c.CreateProvider(ctx, wire.CreateProvider{Name: "row"}))
-		holds(last.Index)
+			holds(2, "host", "rack")
+			var last wire.Result
+			l.lose(gone, func() { last = result(c.RenameProvider(ctx, "rack", "row")) })
+			holds(last.Index, "host", "row")
+			l.lose(gone, func() { last = result(c.RemoveSubtree(ctx, "row")) })
+			holds(last.Index)
+			last = result(c.CreateProvider(ctx, wire.CreateProvider{Name: "row"}))
+			holds(last.Index)
+		})
 	}
 }
 

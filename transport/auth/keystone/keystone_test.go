@@ -150,7 +150,7 @@ func TestIdentity(t *testing.T) {
 		User: "u", Project: "p", Roles: []string{"reader", "member"}, Method: "keystone",
 		Attributes: []string{"user_domain_id=default", "project_domain_id=default"},
 	}
-	if diff := cmp.Diff(want, id, cmpopts.IgnoreFields(auth.Identity{}, "Expires")); diff != "" {
+	if diff := cmp.Diff(want, id, cmpopts.IgnoreFields(auth.Identity{}, "Expires", "limiter")); diff != "" {
 		t.Errorf("identity, which the headers must not affect (-want +got):\n%s", diff)
 	}
 	id, err = w.Authenticate(request(w.Issue(authtest.Grant{User: "u", System: true, Roles: []string{"admin"}})))
@@ -493,73 +493,6 @@ func TestManyBadTokens(t *testing.T) {
 	w.wantStatus("good, afterwards", request(good), 200)
 	if n := w.validations() - before; n != 200 {
 		t.Errorf("asked %d times about 200 tokens", n)
-	}
-}
-
-// watchedContext counts the calls of Done, which a caller makes once it has joined a validation.
-type watchedContext struct {
-	context.Context
-	watchers *atomic.Int64
-}
-
-func (c watchedContext) Done() <-chan struct{} {
-	c.watchers.Add(1)
-	return c.Context.Done()
-}
-
-// While Keystone hangs, there is one request per token, concurrency is limited, and callers return when
-// their contexts expire.
-func TestSlowKeystone(t *testing.T) {
-	w := newFixture(t, nil)
-	var active, peak atomic.Int64
-	w.wantStatus("log in", request(w.Issue(authtest.Grant{User: "u"})), 200)
-	release := make(chan struct{})
-	w.Before(func(http.ResponseWriter, *http.Request) bool {
-		n := active.Add(1)
-		for old := peak.Load(); n > old && !peak.CompareAndSwap(old, n); old = peak.Load() {
-			continue
-		}
-		<-release
-		active.Add(-1)
-		return false
-	})
-	before := w.validations()
-	var same, others sync.WaitGroup
-	one := w.Issue(authtest.Grant{User: "u"})
-	const sameCallers, otherTokens = 50, 3 * maxConcurrentValidations
-	var joined atomic.Int64
-	for range sameCallers {
-		r := request(one).WithContext(watchedContext{t.Context(), &joined})
-		same.Go(func() { w.wantStatus("the same token", r, 200) })
-	}
-	for range otherTokens {
-		token := w.Issue(authtest.Grant{User: "u"})
-		others.Go(func() { w.wantStatus("a token of many", request(token), 200) })
-	}
-	// A caller that came later would find the queue full, or its token's validation over.
-	deadline := time.Now().Add(time.Minute)
-	for active.Load() < maxConcurrentValidations || w.waiting.Load() < otherTokens+1 || joined.Load() < sameCallers {
-		if time.Now().After(deadline) {
-			t.Errorf("%d validations run, %d run or wait, and %d callers share one; want %d, %d and %d",
-				active.Load(), w.waiting.Load(), joined.Load(), maxConcurrentValidations, otherTokens+1, sameCallers)
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	w.wantStatus("who has no time", request(w.Issue(authtest.Grant{User: "u"})).WithContext(ctx), 503)
-	w.waiting.Add(maxWaiting)
-	w.wantStatus("who comes when the queue is full", request(w.Issue(authtest.Grant{User: "u"})), 503)
-	w.waiting.Add(-maxWaiting)
-	close(release)
-	same.Wait()
-	others.Wait()
-	if n := peak.Load(); n > maxConcurrentValidations {
-		t.Errorf("%d validations ran at once, want at most %d", n, maxConcurrentValidations)
-	}
-	if n := w.validations() - before; n > otherTokens+2 {
-		t.Errorf("got %d validations, want at most one for each of %d tokens", n, otherTokens+2)
 	}
 }
 

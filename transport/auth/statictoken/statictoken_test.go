@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/hashicorp/go-hclog"
 	"go.yaml.in/yaml/v3"
 
@@ -84,7 +85,7 @@ func TestTokens(t *testing.T) {
 	other, unlisted := New()
 	w := newFixture(t, nil, withIdentity(e))
 	want := auth.Identity{User: "nova", Project: "service", Roles: []string{"service"}, Method: "token"}
-	if diff := cmp.Diff(want, w.wantStatus("valid", token, 200)); diff != "" {
+	if diff := cmp.Diff(want, w.wantStatus("valid", token, 200), cmpopts.IgnoreUnexported(auth.Identity{})); diff != "" {
 		t.Errorf("identity (-want +got):\n%s", diff)
 	}
 	for range 5 {
