@@ -35,7 +35,9 @@ func NewFit() *cobra.Command {
 			"\"treenode find\":\n\n" +
 			"  flavors:\n  - name: small\n    resources: VCPU=2,MEMORY_MB=4GiB\n" +
 			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB\n    gpus: 2\n    model: h100\n    gpu_memory: 80GiB\n\n" +
-			"Flavors of OpenStack are counted as Nova places servers: by tree, or by machine with --in-one COMPUTE_NODE.\n\n" + search.AfterHelp,
+			"Flavors of OpenStack are counted by their resources and traits: by tree, or by machine with --in-one COMPUTE_NODE.\n" +
+			"Nova also considers images, NUMA nodes and its own filters, so fewer may fit. A warning names each\n" +
+			"extra spec that is not counted, such as pci_passthrough:alias.\n\n" + search.AfterHelp,
 		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit --gpus 8\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
 			"  treenode fit -f flavors.yaml --below rack-1\n  treenode fit -f flavors.yaml --after new-rack.yaml",
 		Args: cobra.ArbitraryArgs,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cluster/input"
@@ -47,13 +48,24 @@ func (f flavor) question() (wire.Question, error) {
 }
 
 // Read reads a list of flavors in treenode's format or as the openstack command prints them. The
-// list may be at the top level or under the key "flavors".
+// list may be at the top level or under the key "flavors". Read warns on standard error of each condition
+// that the questions lack.
 func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
-	return read(cmd, path, false)
+	var r reader
+	names, questions, err = r.read(cmd, path)
+	for _, warning := range r.warnings {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+	}
+	return names, questions, err
 }
 
-// read implements Read. If allowEmpty is set, an empty RAM or VCPUs column counts as 0.
-func read(cmd *cobra.Command, path string, allowEmpty bool) (names []string, questions []wire.Question, err error) {
+// reader reads one file.
+type reader struct {
+	allowEmpty bool // an empty RAM or VCPUs column counts as 0
+	warnings   []string
+}
+
+func (r *reader) read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
 	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
 	if err != nil {
 		return nil, nil, err
@@ -72,7 +84,7 @@ func read(cmd *cobra.Command, path string, allowEmpty bool) (names []string, que
 		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the maximum is %d", len(list), wire.FitQuestionsMax))
 	}
 	for _, one := range list {
-		name, question, err := readFlavor(one, allowEmpty)
+		name, question, err := r.readFlavor(one)
 		if err != nil {
 			return nil, nil, cmdutil.Usagef("%w", err)
 		}
@@ -81,14 +93,14 @@ func read(cmd *cobra.Command, path string, allowEmpty bool) (names []string, que
 	return names, questions, nil
 }
 
-func readFlavor(v document.Value, allowEmpty bool) (name string, q wire.Question, err error) {
+func (r *reader) readFlavor(v document.Value) (name string, q wire.Question, err error) {
 	keys, err := v.Keys()
 	if err != nil {
 		return "", q, err
 	}
 	for key := range keys {
 		if slices.Contains([]string{"Name", "RAM", "VCPUs"}, key) {
-			return readNovaFlavor(v, allowEmpty)
+			return r.readNovaFlavor(v)
 		}
 	}
 	var f flavor
@@ -128,7 +140,7 @@ func resemblesNovaColumn(key string) bool {
 
 // readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
 // --long: that lacks the extra specs, so the counts would be too high.
-func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Question, err error) {
+func (r *reader) readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
 	var f struct {
 		Name        string         `yaml:"Name"`
 		RAM         int64          `yaml:"RAM"`
@@ -171,7 +183,7 @@ func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Ques
 	}
 	for key, value := range keys {
 		// Reading an empty amount as 0 would overstate the count.
-		if value.Empty() && !allowEmpty && nova.usesColumn(key) {
+		if value.Empty() && !r.allowEmpty && nova.usesColumn(key) {
 			return "", q, value.Refuse("a whole number is needed")
 		}
 	}
@@ -184,16 +196,29 @@ func readNovaFlavor(v document.Value, allowEmpty bool) (name string, q wire.Ques
 	if len(q.Groups) == 0 {
 		return "", q, v.Refuse("flavor %q requests no resources: VCPUs, RAM or Properties are missing", f.Name)
 	}
+	r.warnings = append(r.warnings, nova.uncountedWarnings(f.Name, q)...)
 	return f.Name, wire.Question{Query: placementQuery(q)}, nil
 }
 
 // Loader validates a flavors file and returns a function with which a node reloads it. It returns
-// nil if path is empty.
-func Loader(cmd *cobra.Command, path string) (func() ([]api.Flavor, error), error) {
+// nil if path is empty. The warnings of Read are logged at the start, and whenever they change.
+func Loader(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flavor, error), error) {
 	if path == "" {
 		return nil, nil //nolint:nilnil // no flavors file
 	}
-	load := func() ([]api.Flavor, error) { return readServerFlavors(cmd, path) }
+	var logged []string
+	load := func() ([]api.Flavor, error) {
+		// Earlier versions accept empty amounts, and a node must still start after an upgrade.
+		r := reader{allowEmpty: true}
+		flavors, err := r.readServerFlavors(cmd, path)
+		if err == nil && !slices.Equal(r.warnings, logged) {
+			logged = r.warnings
+			for _, warning := range logged {
+				log.Warn(warning, "file", path)
+			}
+		}
+		return flavors, err
+	}
 	first, err := load()
 	if err != nil {
 		return nil, err
@@ -204,9 +229,8 @@ func Loader(cmd *cobra.Command, path string) (func() ([]api.Flavor, error), erro
 	return load, nil
 }
 
-func readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
-	// Earlier versions accept empty amounts, and a node must still start after an upgrade.
-	names, questions, err := read(cmd, path, true)
+func (r *reader) readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
+	names, questions, err := r.read(cmd, path)
 	if err != nil {
 		return nil, setting.Errorf("flavors-file", "%w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 )
 
@@ -24,7 +25,7 @@ func TestEmptyAmount(t *testing.T) {
 		if _, _, err := Read(&cobra.Command{}, path); (err != nil) != wantRejected {
 			t.Errorf("Read of %s: error %v, want rejected %v", text, err, wantRejected)
 		}
-		if _, err := Loader(&cobra.Command{}, path); err != nil {
+		if _, err := Loader(&cobra.Command{}, path, hclog.NewNullLogger()); err != nil {
 			t.Errorf("Loader of %s: %v", text, err)
 		}
 	}

@@ -118,7 +118,7 @@ func NewServe() *cobra.Command {
 					return cmdutil.SettingErrorf("join", "%q is not host:port: %w", addr, err)
 				}
 			}
-			c.Flavors, err = flavorfile.Loader(cmd, flavorsFile)
+			c.Flavors, err = flavorfile.Loader(cmd, flavorsFile, logger)
 			if err != nil {
 				return err
 			}
