@@ -52,10 +52,10 @@ func TestWhyByMachine(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if got := why("PGPU=3"); got != `The request can never fit on any of 2 machines.
-  host-1  never: only PGPU=2 in total
-  host-2  never: only PGPU=2 in total
-` && !strings.Contains(got, "host-2  never: only PGPU=2 in total\n  host-1") {
-		t.Errorf("why printed\n%s\nwant both hosts to have only PGPU=2 in total, in either order", got)
+  host-1  never: only 2 GPUs in total
+  host-2  never: only 2 GPUs in total
+` && !strings.Contains(got, "host-2  never: only 2 GPUs in total\n  host-1") {
+		t.Errorf("why printed\n%s\nwant both hosts to have only 2 GPUs in total, in either order", got)
 	}
 }
 
@@ -73,13 +73,13 @@ func TestWhySuggestsMachineCapacityForAnOversizedRequest(t *testing.T) {
 		succeed(t, n, "claim", "new", "--gpus", "1", "--below", host)
 	}
 	for args, want := range map[string]string{
-		"--gpus 16":              "PGPU=4 instead of 16: 4 machines, once that much is free",
-		"--gpus 16 --model h100": "PGPU=4 instead of 16: 2 machines, once that much is free",
+		"--gpus 16":              "4 GPUs instead of 16: 4 machines, once that much is free",
+		"--gpus 16 --model h100": "4 GPUs instead of 16: 2 machines, once that much is free",
 		"--gpus 16 --model t4":   "",
 		"--gpus 16 VCPU=5000":    "",
 	} {
 		out := succeed(t, n, append([]string{"why"}, strings.Fields(args)...)...)
-		if got := regexp.MustCompile(`PGPU=\d+ instead of .*`).FindAllString(out, -1); strings.Join(got, "\n") != want {
+		if got := regexp.MustCompile(`\d+ GPUs? instead of .*`).FindAllString(out, -1); strings.Join(got, "\n") != want {
 			t.Errorf("why %s: got the suggestions %q, want %q, in:\n%s", args, got, want, out)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -38,7 +39,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 	b.Reset()
 	for _, c := range e.Conditions {
 		if c.LowerTrees > 0 {
-			fmt.Fprintf(&b, "  %s=%d instead of %d%s: %s\n", treeview.Printable(c.Detail), c.Lower, c.Amount, treeview.Printable(groupSuffix(c)), phrase.Count(c.LowerTrees, unit))
+			fmt.Fprintf(&b, "  %s instead of %d%s: %s\n", treeview.Printable(amountText(c, c.Lower)), c.Amount, treeview.Printable(groupSuffix(c)), phrase.Count(c.LowerTrees, unit))
 		}
 		if c.Without > 0 {
 			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), phrase.Count(c.Without, unit))
@@ -90,12 +91,21 @@ func groupSuffix(c wire.Condition) string {
 	return " for " + c.Group
 }
 
+// amountText describes an amount of a condition's class. It avoids the name of the GPUs' class, which users of
+// --gpus do not know. Only a user who has typed that name can have put it in a named group.
+func amountText(c wire.Condition, amount int64) string {
+	if c.Detail == gpu.Class && c.Group == "" {
+		return phrase.Count(amount, "GPU")
+	}
+	return fmt.Sprintf("%s=%d", c.Detail, amount)
+}
+
 // conditionText describes a condition.
 func conditionText(c wire.Condition) string {
 	text := cmp.Or(gpuConditionText(c), c.Kind+" "+c.Detail)
 	switch c.Kind {
 	case "capacity", "class":
-		text = fmt.Sprintf("%s=%d", c.Detail, c.Amount)
+		text = amountText(c, c.Amount)
 	case "traits":
 		text = "trait " + strings.ReplaceAll(c.Detail, ",", "|")
 	case "forbidden_traits":

@@ -86,14 +86,14 @@ func printSuggestions(out io.Writer, e wire.Explanation, unit string) error {
 		// The amount that is free now would be poor advice for a request that is too large for every machine.
 		if most, n := largestPossible(e, i); e.Never == e.Trees && most > conditions[i].Lower {
 			c := &conditions[i]
-			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s, once that much is free", c.Detail, most, c.Amount, groupSuffix(*c), phrase.Count(n, unit)))
+			lines = append(lines, fmt.Sprintf("%s instead of %d%s: %s, once that much is free", amountText(*c, most), c.Amount, groupSuffix(*c), phrase.Count(n, unit)))
 			c.LowerTrees = 0
 		}
 	}
 	slices.SortStableFunc(conditions, func(a, b wire.Condition) int { return cmp.Compare(min(b.Amount, 1), min(a.Amount, 1)) })
 	for _, c := range conditions {
 		if c.LowerTrees > 0 {
-			lines = append(lines, fmt.Sprintf("%s=%d instead of %d%s: %s", c.Detail, c.Lower, c.Amount, groupSuffix(c), phrase.Count(c.LowerTrees, unit)))
+			lines = append(lines, fmt.Sprintf("%s instead of %d%s: %s", amountText(c, c.Lower), c.Amount, groupSuffix(c), phrase.Count(c.LowerTrees, unit)))
 		}
 		if c.Without > 0 && c.Amount > 0 {
 			lines = append(lines, fmt.Sprintf("without %s: %s", conditionText(c), phrase.Count(c.Without, unit)))
@@ -217,7 +217,7 @@ func permanentShortfallText(l wire.Lack, c wire.Condition) string {
 			if c.Group != "" {
 				where = "on one provider"
 			}
-			text = fmt.Sprintf("only %s=%d %s", c.Detail, l.Most, where)
+			text = fmt.Sprintf("only %s %s", amountText(c, l.Most), where)
 		}
 	case "traits":
 		if text = "no trait " + detail; l.Most > 0 {
