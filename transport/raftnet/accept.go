@@ -70,6 +70,9 @@ func (n *Net) serverHandshake(l *trackedConn) (preamble, bool) {
 	if n.config.ServerTLS != nil {
 		tlsConn := tls.Server(l.raw, n.config.ServerTLS)
 		err := tlsConn.HandshakeContext(n.ctx)
+		if isDisconnect(err) && tlsConn.ConnectionState().Version == 0 {
+			err = errNoData // a TCP health check
+		}
 		if err == nil {
 			err = n.adoptTLS(l, tlsConn, "")
 		}

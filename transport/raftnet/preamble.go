@@ -71,7 +71,7 @@ func readPreamble(r io.Reader) (preamble, error) {
 		switch {
 		case n > 0 && !strings.HasPrefix(magic, string(b[:n])):
 			return preamble{}, errNotProtocol
-		case n == 0 && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+		case n == 0 && isDisconnect(err):
 			return preamble{}, errNoData
 		}
 		return preamble{}, err
@@ -191,4 +191,9 @@ func printable(b []byte) string {
 		}
 		return r
 	}, strings.ToValidUTF8(string(b), string(utf8.RuneError)))
+}
+
+// isDisconnect reports whether a read failed because the other side closed or reset the connection.
+func isDisconnect(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
