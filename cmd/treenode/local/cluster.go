@@ -106,7 +106,7 @@ const readyInterval = 20 * time.Millisecond
 // node is not ready when ctx ends.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	for _, n := range c.Nodes {
-		if err := n.WaitReady(ctx); err != nil {
+		if err := n.waitReady(ctx, c.Nodes); err != nil {
 			return err
 		}
 	}
@@ -114,17 +114,23 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 }
 
 // WaitReady returns once the node is ready; see Cluster.WaitReady.
-func (n *Node) WaitReady(ctx context.Context) error {
+func (n *Node) WaitReady(ctx context.Context) error { return n.waitReady(ctx, []*Node{n}) }
+
+// waitReady waits until n is ready, or one of the needed nodes has exited.
+func (n *Node) waitReady(ctx context.Context, needed []*Node) error {
 	for {
 		reason := Ready(ctx, n.API)
 		if reason == nil {
 			return nil
 		}
+		for _, other := range needed {
+			if !other.Running() {
+				return other.exitError()
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("node %s is not ready: %w", n.ID, reason)
-		case <-n.Exited():
-			return fmt.Errorf("node %s has exited: %s; see %s", n.ID, n.Exit(), n.LogPath())
 		case <-time.After(readyInterval):
 		}
 	}

@@ -132,8 +132,6 @@ func (n *Node) running() bool {
 }
 
 // Running reports whether the node's process is running.
-//
-// Deprecated: Only treenode's tests use this.
 func (n *Node) Running() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,6 +168,17 @@ func (n *Node) Exit() string {
 		return "it was never started"
 	}
 	return n.process.cmd.ProcessState.String()
+}
+
+// exitError describes a node that has exited. A node that fails gives the reason in the last line of its log.
+func (n *Node) exitError() error {
+	err := fmt.Errorf("node %s has exited: %s; see %s", n.ID, n.Exit(), n.LogPath())
+	log, _ := os.ReadFile(n.LogPath()) // without the log, its path must do
+	text := strings.TrimSpace(string(log))
+	if text == "" || n.ExitCode() <= 0 {
+		return err
+	}
+	return fmt.Errorf("%w, which ends with:\n  %s", err, text[strings.LastIndexByte(text, '\n')+1:])
 }
 
 // ExitCode returns the exit code of the process, or -1 if a signal ended it. It is 0 unless the process has exited.
