@@ -26,14 +26,8 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Each proxy terminates TLS and offers HTTP/1.1 and HTTP/2. Below /filtered it
-// forbids batches, and below /moved it redirects. nginx also closes connections
-// after a few requests.
-var proxyConfigs = map[string]struct {
-	args   []string
-	config string
-}{
-	"nginx": {[]string{"-e", "stderr", "-c"}, `
+// nginxPreamble keeps nginx in the foreground and in DIR. It leaves the block "http" open.
+const nginxPreamble = `
 daemon off;
 master_process off;
 pid DIR/nginx.pid;
@@ -45,6 +39,16 @@ http {
 	fastcgi_temp_path DIR/fastcgi;
 	uwsgi_temp_path DIR/uwsgi;
 	scgi_temp_path DIR/scgi;
+`
+
+// Each proxy terminates TLS and offers HTTP/1.1 and HTTP/2. Below /filtered it
+// forbids batches, and below /moved it redirects. nginx also closes connections
+// after a few requests.
+var proxyConfigs = map[string]struct {
+	args   []string
+	config string
+}{
+	"nginx": {[]string{"-e", "stderr", "-c"}, nginxPreamble + `
 	client_body_buffer_size 1m;
 	keepalive_requests 25;
 	upstream node { server BACKEND; keepalive 8; }
@@ -81,15 +85,15 @@ listen node
 `},
 }
 
-// startProxy runs a proxy in front of backend until the test ends, and returns
+// startProxy runs a proxy with config until the test ends, and returns
 // its URL. The proxy uses the certificate of certified.
-func startProxy(t *testing.T, name, backend string, certified *httptest.Server) string {
+func startProxy(t *testing.T, name, config string, certified *httptest.Server) string {
 	t.Helper()
 	dir, address, certificate := t.TempDir(), unreachable(t), certified.TLS.Certificates[0]
 	bundle := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Certificate[0]}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(certificate.PrivateKey))(t)})...)
 	ok(t, os.WriteFile(filepath.Join(dir, "server.pem"), bundle, 0o600))
-	config := strings.NewReplacer("DIR", dir, "FRONTEND", address, "BACKEND", backend).Replace(proxyConfigs[name].config)
+	config = strings.NewReplacer("DIR", dir, "FRONTEND", address).Replace(config)
 	ok(t, os.WriteFile(filepath.Join(dir, "config"), []byte(config), 0o600))
 
 	cmd := exec.Command(filepath.Join(os.Getenv("TREENODE_TEST_PROXIES"), name), proxyConfigs[name].args...) //nolint:gosec // chosen by the tester
@@ -115,10 +119,15 @@ func startProxy(t *testing.T, name, backend string, certified *httptest.Server) 
 	return ""
 }
 
-func TestThroughProxies(t *testing.T) {
+func skipWithoutProxies(t *testing.T) {
+	t.Helper()
 	if os.Getenv("TREENODE_TEST_PROXIES") == "" {
 		t.Skip("set TREENODE_TEST_PROXIES to the directory of nginx and haproxy, or run .ci/run proxies")
 	}
+}
+
+func TestThroughProxies(t *testing.T) {
+	skipWithoutProxies(t)
 	for name := range proxyConfigs {
 		for _, protocol := range []string{"http/1.1", "h2"} {
 			t.Run(name+" "+protocol, func(t *testing.T) {
@@ -144,7 +153,8 @@ func testThroughProxy(t *testing.T, proxy, protocol string) {
 	}))
 	t.Cleanup(node.Close)
 	certified := startHTTP2(t, nil)
-	url := startProxy(t, proxy, node.Listener.Addr().String(), certified)
+	config := strings.ReplaceAll(proxyConfigs[proxy].config, "BACKEND", node.Listener.Addr().String())
+	url := startProxy(t, proxy, config, certified)
 	secure := client.WithTLS(trusting(certified, protocol))
 	c := connect(t, []string{url}, secure)
 
