@@ -473,6 +473,7 @@ tests:
       - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
       - {series: 'treenode_http_requests_total{job="treenode", instance="n1", route="POST /v1/txn", code="200"}', values: '0+90x60'}
       - {series: 'treenode_http_requests_total{job="treenode", instance="n1", route="POST /v1/txn", code="409"}', values: '0+90x60'}
+      - {series: 'treenode_http_requests_total{job="treenode", instance="n1", route="POST /v1/claims", code="499"}', values: '0+90x60'}
       - {series: 'treenode_http_requests_total{job="treenode", instance="n1", route="POST /v1/txn", code="503"}', values: '0+1x60'}
       - {series: 'treenode_http_requests_total{job="treenode", instance="n1", route="GET /readyz", code="503"}', values: '0+90x60'}
     promql_expr_test:
@@ -631,6 +632,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_inventory_used{job="treenode", instance="n1", resource_class="CUSTOM_LOCK"}', values: '1x60'}
+      - {series: 'treenode_inventory_capacity{job="treenode", instance="n1", resource_class="CUSTOM_LOCK"}', values: '1x60'}
       - {series: 'treenode_inventory_used{job="treenode", instance="n1", resource_class="VCPU"}', values: '85x60'}
       - {series: 'treenode_inventory_capacity{job="treenode", instance="n1", resource_class="VCPU"}', values: '100x60'}
     promql_expr_test:

@@ -57,13 +57,13 @@ type Metrics struct {
 func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 	m := &Metrics{families: families{registry: registry}}
 	f := &m.families
-	m.requests = f.counter("treenode_http_requests_total", "Requests answered, by route and HTTP status.", "route", "code")
+	m.requests = f.counter("treenode_http_requests_total", "Requests answered, by route and HTTP status. A claim whose caller stopped waiting for resources counts as 499.", "route", "code")
 	m.latency = f.histogram("treenode_http_request_duration_seconds", "Time from a request's header to the end of its response, by route.", requestBuckets, "route")
 	m.errors = f.counter("treenode_errors_total", "Requests that failed or were refused, by error code.", "code")
 	m.denied = f.counter("treenode_auth_failures_total", "Requests that failed authentication or authorization, by reason: unauthenticated (no valid credentials), forbidden (denied by the policy), unavailable (the credentials could not be checked).", "reason")
 	initSeries(m.denied, deniedUnknown, deniedForbidden, deniedUnavailable)
 	m.searches = f.counter("treenode_candidates_searches_total",
-		"Searches for allocation candidates, by how they ended: complete, limit (as many as were asked for), steps (cut off: too much work), time (cut off), refused.", "outcome")
+		"Searches for allocation candidates, by how they ended: complete, limit (as many as were asked for), steps (cut off: too much work), time (cut off), refused (also if the caller left).", "outcome")
 	initSeries(m.searches, string(SearchComplete), string(SearchLimit), string(SearchSteps), string(SearchTime), string(SearchRefused))
 	m.searchTime = f.histogram("treenode_candidates_search_duration_seconds", "Duration of searches for allocation candidates.", requestBuckets)
 	m.found = f.histogram("treenode_candidates_returned", "Allocation candidates that a search returned.", foundBuckets)
