@@ -13,43 +13,46 @@ import (
 	"github.com/treenode/treenode/cluster/replica"
 )
 
-// cutOffLeader is a leader whose queries get no response.
-type cutOffLeader struct {
+// changingLeader is a leader whose role may change during a read.
+type changingLeader struct {
 	fakeCluster
 	nonVoter    raft.ServerID
 	unconfirmed bool
 	// These take effect when the commit index is read.
-	stepsDown, entersNextTerm bool
-	indexRead                 bool
+	stepsDown, entersNextTerm, leadsAgain bool
+	indexRead                             bool
 }
 
-func (l *cutOffLeader) Leads() *replica.Term {
+func (l *changingLeader) Leads() *replica.Term {
 	if l.unconfirmed {
 		return nil
+	}
+	if l.leadsAgain && l.indexRead {
+		return &replica.Term{Number: leaderTerm.Number + 2}
 	}
 	return leaderTerm
 }
 
-func (l *cutOffLeader) CommitIndex() uint64 {
+func (l *changingLeader) CommitIndex() uint64 {
 	l.indexRead = true
 	return l.fakeCluster.CommitIndex()
 }
 
-func (l *cutOffLeader) State() raft.RaftState {
+func (l *changingLeader) State() raft.RaftState {
 	if l.stepsDown && l.indexRead {
 		return raft.Follower
 	}
 	return raft.Leader
 }
 
-func (l *cutOffLeader) CurrentTerm() uint64 {
+func (l *changingLeader) CurrentTerm() uint64 {
 	if l.entersNextTerm && l.indexRead {
 		return leaderTerm.Number + 1
 	}
 	return leaderTerm.Number
 }
 
-func (l *cutOffLeader) Servers() ([]raft.Server, error) {
+func (l *changingLeader) Servers() ([]raft.Server, error) {
 	servers, err := l.fakeCluster.Servers()
 	for i, s := range servers {
 		if s.ID == l.nonVoter {
@@ -73,29 +76,30 @@ func TestFollowerConfirmsItsOwnRead(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		members int
-		leader  cutOffLeader
+		leader  changingLeader
 		body    []byte
 		want    bool
 	}{
-		{"three voters", 3, cutOffLeader{}, request(2, "1"), true},
-		{"two voters", 2, cutOffLeader{}, request(2, "1"), true},
-		{"three voters and a non-voter", 4, cutOffLeader{nonVoter: "3"}, request(2, "1"), true},
-		{"an earlier term", 3, cutOffLeader{}, request(1, "1"), true},
-		{"a later term", 3, cutOffLeader{}, request(3, "1"), false},
-		{"four voters", 4, cutOffLeader{}, request(2, "1"), false},
-		{"from a non-voter", 3, cutOffLeader{nonVoter: "1"}, request(2, "1"), false},
-		{"to a demoted leader", 3, cutOffLeader{nonVoter: "0"}, request(2, "1"), false},
-		{"from another server of the node", 3, cutOffLeader{}, request(2, "1@old"), false},
-		{"in the leader's name", 3, cutOffLeader{}, request(2, "0"), false},
-		{"in another node's name", 3, cutOffLeader{}, request(2, "2"), false},
-		{"no body", 3, cutOffLeader{}, nil, false},
-		{"a short body", 3, cutOffLeader{}, []byte{0, 2}, false},
-		{"before the term's first commit", 3, cutOffLeader{unconfirmed: true}, request(2, "1"), false},
-		{"the leader steps down", 3, cutOffLeader{stepsDown: true}, request(2, "1"), false},
-		{"the leader enters a later term", 3, cutOffLeader{entersNextTerm: true}, request(2, "1"), false},
+		{"three voters", 3, changingLeader{}, request(2, "1"), true},
+		{"two voters", 2, changingLeader{}, request(2, "1"), true},
+		{"three voters and a non-voter", 4, changingLeader{nonVoter: "3"}, request(2, "1"), true},
+		{"an earlier term", 3, changingLeader{}, request(1, "1"), true},
+		{"a later term", 3, changingLeader{}, request(3, "1"), false},
+		{"four voters", 4, changingLeader{}, request(2, "1"), false},
+		{"from a non-voter", 3, changingLeader{nonVoter: "1"}, request(2, "1"), false},
+		{"to a demoted leader", 3, changingLeader{nonVoter: "0"}, request(2, "1"), false},
+		{"from another server of the node", 3, changingLeader{}, request(2, "1@old"), false},
+		{"in the leader's name", 3, changingLeader{}, request(2, "0"), false},
+		{"in another node's name", 3, changingLeader{}, request(2, "2"), false},
+		{"no body", 3, changingLeader{}, nil, false},
+		{"a short body", 3, changingLeader{}, []byte{0, 2}, false},
+		{"before the term's first commit", 3, changingLeader{unconfirmed: true}, request(2, "1"), false},
+		{"the leader is elected again", 3, changingLeader{leadsAgain: true}, request(2, "1"), false},
+		{"the leader steps down", 3, changingLeader{stepsDown: true}, request(2, "1"), false},
+		{"the leader enters a later term", 3, changingLeader{entersNextTerm: true}, request(2, "1"), false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c.leader.fakeCluster = make(fakeCluster, c.members)
+			c.leader.fakeCluster = make(fakeCluster, c.members) // no query gets a response
 			q := New(&c.leader, &c.leader)
 			q.Identify("0", nil, notNode2)
 			resp, err := q.AnswerRequest(t.Context(), c.body)

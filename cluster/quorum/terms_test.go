@@ -3,8 +3,8 @@ package quorum
 import (
 	"context"
 	"errors"
-	"runtime"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -12,57 +12,54 @@ import (
 // A leader that has a majority stops waiting for the other voters. Their queries
 // continue, because cancelling one closes its connection.
 func TestTermQueryOutlivesCaller(t *testing.T) {
-	slow := raft.Server{ID: "slow", Address: "a:1"}
-	queried, resp := make(chan context.Context), make(chan uint64)
-	poller := termPoller{query: func(ctx context.Context, s raft.Server) (uint64, error) {
-		if s != slow {
-			t.Errorf("asked %v", s)
+	synctest.Test(t, func(t *testing.T) {
+		slow := raft.Server{ID: "slow", Address: "a:1"}
+		queried, resp := make(chan context.Context), make(chan uint64)
+		poller := termPoller{query: func(ctx context.Context, s raft.Server) (uint64, error) {
+			if s != slow {
+				t.Errorf("asked %v", s)
+			}
+			queried <- ctx
+			return <-resp, nil
+		}}
+		waitCtx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() {
+			_, err := poller.join(waitCtx, slow, []raft.Server{slow})
+			done <- err
+		}()
+		first := <-queried
+		cancel()
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Errorf("join returned %v when its context ended", err)
 		}
-		queried <- ctx
-		return <-resp, nil
-	}}
-	waitCtx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() {
-		_, err := poller.join(waitCtx, slow, []raft.Server{slow})
-		done <- err
-	}()
-	first := <-queried
-	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Errorf("join returned %v when its context ended", err)
-	}
-	if first.Err() != nil {
-		t.Errorf("the question was given up: %v", first.Err())
-	}
+		if first.Err() != nil {
+			t.Errorf("the question was given up: %v", first.Err())
+		}
 
-	// A new caller waits for a new query, which is not sent while the first is in
-	// flight.
-	got := make(chan uint64)
-	go func() {
-		term, err := poller.join(t.Context(), slow, []raft.Server{slow})
-		if err != nil {
-			t.Error(err)
+		// A new caller waits for a new query, which is not sent while the first is in
+		// flight.
+		got := make(chan uint64)
+		go func() {
+			term, err := poller.join(t.Context(), slow, []raft.Server{slow})
+			if err != nil {
+				t.Error(err)
+			}
+			got <- term
+		}()
+		synctest.Wait()
+		select {
+		case <-queried:
+			t.Fatal("a second question while the first has no answer")
+		default:
 		}
-		got <- term
-	}()
-	r := poller.rounds(slow, []raft.Server{slow})
-	for joined := false; !joined; runtime.Gosched() {
-		r.mu.Lock()
-		joined = r.next != nil
-		r.mu.Unlock()
-	}
-	select {
-	case <-queried:
-		t.Fatal("a second question while the first has no answer")
-	default:
-	}
-	resp <- 1
-	<-queried
-	resp <- 2
-	if term := <-got; term != 2 {
-		t.Errorf("an answer, %d, to a question from before the call", term)
-	}
+		resp <- 1
+		<-queried
+		resp <- 2
+		if term := <-got; term != 2 {
+			t.Errorf("an answer, %d, to a question from before the call", term)
+		}
+	})
 }
 
 func TestRemovedServersAreForgotten(t *testing.T) {
