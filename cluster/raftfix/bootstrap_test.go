@@ -41,3 +41,21 @@ func TestInterruptedBootstrapIsReset(t *testing.T) {
 		}
 	}
 }
+
+// A server may have a snapshot but no entries, and may never have voted.
+func TestServerWithDataKeepsItsTerm(t *testing.T) {
+	for _, data := range []string{"an entry", "a snapshot"} {
+		store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		must(t, store.SetUint64([]byte(KeyTerm), 7))
+		if data == "an entry" {
+			must(t, store.StoreLog(&raft.Log{Index: 1, Term: 1}))
+		} else {
+			_, err := snaps.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
+			must(t, err)
+		}
+		must(t, BeginAgain(Storage{Log: store, Stable: store, Snapshots: snaps}))
+		if term, err := store.GetUint64([]byte(KeyTerm)); term != 7 || err != nil {
+			t.Errorf("with %s: got term %d and the error %v, want term 7", data, term, err)
+		}
+	}
+}

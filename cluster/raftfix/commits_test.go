@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 )
 
@@ -30,8 +31,9 @@ func TestCommitNoticeSentOnce(t *testing.T) {
 		t.Error("told by the leader of another term")
 	}
 	args := f.beginNotice(n2, term, 7, 1)
-	if args == nil || args.Term != term || args.PrevLogEntry != 7 || args.PrevLogTerm != term || args.LeaderCommitIndex != 7 {
-		t.Fatalf("told by %+v", args)
+	want := &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 7, PrevLogTerm: term, LeaderCommitIndex: 7}
+	if diff := cmp.Diff(want, args); diff != "" {
+		t.Fatalf("the notice differs (-want +got):\n%s", diff)
 	}
 	if has(8, 6); f.beginNotice(n2, term, 8, 1) != nil {
 		t.Error("two messages at a time")
@@ -113,4 +115,55 @@ func TestResignationKeepsCommitNoticePending(t *testing.T) {
 	if args := f.beginNotice(n2, term, 0, 1); args == nil || args.LeaderCommitIndex != 7 {
 		t.Errorf("the next notice is %+v, want one of index 7", args)
 	}
+}
+
+// Another leader may have replaced the entries that the follower acknowledged in the earlier term.
+func TestNoNoticeFromProgressOfEarlierTerm(t *testing.T) {
+	var f Followers
+	accepted := &raft.AppendEntriesResponse{Success: true}
+	f.Answered("f", &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 9, PrevLogTerm: 2}, accepted)
+	f.Answered("f", &raft.AppendEntriesRequest{Term: 4}, accepted)
+	if notice := f.beginNotice("f", 4, 8, 1); notice != nil {
+		t.Errorf("got the notice %+v, want none", notice)
+	}
+	if got, ok := f.Of(4, "f"); !ok || got.Match != 0 {
+		t.Errorf("Of(4) = %+v, %t; want a follower that matches nothing yet", got, ok)
+	}
+}
+
+// A notice for an entry that a follower has not accepted could commit another leader's entry there.
+func TestProgressCountsOnlyAcceptedEntriesOfTerm(t *testing.T) {
+	var f Followers
+	for _, step := range []struct {
+		name       string
+		term, last uint64
+		accepted   bool
+		want       uint64
+	}{
+		{"accepted entries", 4, 5, true, 5},
+		{"rejected entries", 4, 9, false, 5},
+		{"a late response of an earlier term", 3, 9, true, 5},
+		{"a heartbeat", 4, 0, true, 5},
+	} {
+		f.Answered("f", &raft.AppendEntriesRequest{Term: step.term, PrevLogEntry: step.last}, &raft.AppendEntriesResponse{Success: step.accepted})
+		if got, _ := f.Of(4, "f"); got.Match != step.want {
+			t.Errorf("after %s: the follower matches up to %d, want %d", step.name, got.Match, step.want)
+		}
+	}
+	if got, ok := f.Of(5, "f"); ok {
+		t.Errorf("got the progress %+v in the next term, want none", got)
+	}
+}
+
+func TestNoticeCommitsNoMoreThanLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, Hooks{Sends: func(uint64, raft.ServerID, raft.ServerAddress) bool { return true }})
+		var f Followers
+		f.Answered("f", entriesRequest(), &raft.AppendEntriesResponse{Success: true})
+		p.leader.TellCommitted(&f, []raft.Server{{ID: "f", Address: "f:1"}, {ID: "silent"}}, 2, 4)
+		want := &raft.AppendEntriesRequest{RPCHeader: header(), Term: 2, PrevLogEntry: 5, PrevLogTerm: 2, LeaderCommitIndex: 4}
+		if diff := cmp.Diff(want, (<-p.follower.Consumer()).Command); diff != "" {
+			t.Errorf("the notice differs (-want +got):\n%s", diff)
+		}
+	})
 }

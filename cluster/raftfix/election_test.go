@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A slowStore takes as many flushes for each write as the real store.
@@ -56,19 +54,36 @@ func (c *group) awaitSuccessor(t *testing.T, old int) time.Duration {
 	return time.Since(start)
 }
 
-// medianOfTrials runs trial on new clusters, and returns the median of its results.
-func medianOfTrials(t *testing.T, size int, trial func(*testing.T, *group) time.Duration) time.Duration {
+// wantMedianAtMost runs trial on new clusters, until the median of all trials is known to be within limit.
+func wantMedianAtMost(t *testing.T, limit time.Duration, size int, trial func(*testing.T, *group) time.Duration) {
+	t.Helper()
 	var results []time.Duration
 	for range trials {
 		synctest.Test(t, func(t *testing.T) { results = append(results, trial(t, newGroup(t, size))) })
+		slices.Sort(results)
+		if len(results) > trials/2 && results[trials/2] <= limit {
+			return
+		}
 	}
-	slices.Sort(results)
-	t.Log(results)
-	return results[trials/2]
+	t.Errorf("the elections took %v, want a median of at most %v", results, limit)
+}
+
+func TestElectionTimeout(t *testing.T) {
+	for _, c := range []struct {
+		flush           time.Duration
+		leaderlessTerms uint64
+		want            time.Duration
+	}{
+		{0, 0, time.Second}, {0, 2, 4 * time.Second}, {0, 100, 16 * time.Second},
+		{time.Second / 2, 0, 8 * time.Second}, {time.Hour, 0, 16 * time.Second},
+	} {
+		if got := electionTimeout(time.Second, c.flush, c.leaderlessTerms); got != c.want {
+			t.Errorf("electionTimeout(1s, %v, %d) = %v, want %v", c.flush, c.leaderlessTerms, got, c.want)
+		}
+	}
 }
 
 func TestSlowDisksElect(t *testing.T) {
-	slowtest.Skip(t)
 	const ms = time.Millisecond
 	for _, tc := range []struct {
 		size               int
@@ -81,7 +96,7 @@ func TestSlowDisksElect(t *testing.T) {
 		{3, 300 * ms, 0, 30 * time.Second},
 	} {
 		t.Run(fmt.Sprintf("%d voters, flush %v, expected %v", tc.size, tc.flush, tc.known), func(t *testing.T) {
-			got := medianOfTrials(t, tc.size, func(t *testing.T, c *group) time.Duration {
+			wantMedianAtMost(t, tc.want, tc.size, func(t *testing.T, c *group) time.Duration {
 				c.flush.Store(int64(tc.flush))
 				c.knownFlush.Store(int64(tc.known))
 				c.write(t)
@@ -97,16 +112,12 @@ func TestSlowDisksElect(t *testing.T) {
 				}
 				return took
 			})
-			if got > tc.want {
-				t.Errorf("the median election took %v, want at most %v", got, tc.want)
-			}
 		})
 	}
 }
 
 // Only one follower can win, and it may ask before the other has missed the leader.
 func TestDeniedPreVoteIsRepeated(t *testing.T) {
-	slowtest.Skip(t)
 	for range trials {
 		synctest.Test(t, func(t *testing.T) {
 			c := newGroup(t, 3)
@@ -126,7 +137,6 @@ func TestDeniedPreVoteIsRepeated(t *testing.T) {
 }
 
 func TestSlowDisksKeepLeader(t *testing.T) {
-	slowtest.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newGroup(t, 3)
 		leader := c.servers[c.leader()]
@@ -142,8 +152,7 @@ func TestSlowDisksKeepLeader(t *testing.T) {
 }
 
 func TestResign(t *testing.T) {
-	slowtest.Skip(t)
-	got := medianOfTrials(t, 3, func(t *testing.T, c *group) time.Duration {
+	wantMedianAtMost(t, time.Second, 3, func(t *testing.T, c *group) time.Duration {
 		old := c.leader()
 		c.transports[old].Resign(c.servers[old].CurrentTerm())
 		if err := c.servers[old].Apply([]byte("x"), 0).Error(); !errors.Is(err, raft.ErrLeadershipLost) {
@@ -153,9 +162,6 @@ func TestResign(t *testing.T) {
 		c.write(t)
 		return took
 	})
-	if got > time.Second {
-		t.Errorf("the median election took %v, want at most a second", got)
-	}
 }
 
 // The leader has the longest log, so it would win if it campaigned while the others are still voting.
@@ -185,5 +191,91 @@ func TestResignEndsSnapshotsOfItsTerm(t *testing.T) {
 		if !errors.Is(err, want) {
 			t.Errorf("term %d: got %v, want %v", term, err, want)
 		}
+	}
+}
+
+// A leader that has become the only voter never steps down, and must be able to add members again.
+func TestResignationExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		transport := Transport{leadership: new(leadership)}
+		transport.Resign(2)
+		time.Sleep(maxResignation)
+		if err := transport.checkMaySend(2); err != nil {
+			t.Errorf("checkMaySend() = %v, want nil", err)
+		}
+	})
+}
+
+func TestIsolatedFollowerKeepsItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newGroup(t, 3)
+		follower := (c.leader() + 1) % 3
+		want := c.servers[follower].CurrentTerm()
+		c.isolate(follower)
+		time.Sleep(10 * time.Second)
+		if got := c.servers[follower].CurrentTerm(); got != want {
+			t.Errorf("got term %d, want %d: the follower would depose the leader when it returns", got, want)
+		}
+	})
+}
+
+// A leader accepts no commands for an election timeout if a transfer fails.
+func TestOnlyFollowersExtendElectionTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newGroup(t, 3)
+		for _, flush := range []time.Duration{100 * time.Millisecond, 0} {
+			c.knownFlush.Store(int64(flush))
+			time.Sleep(2 * heartbeatTimeout)
+			for i, server := range c.servers {
+				want := max(heartbeatTimeout, flushesPerElection*flush)
+				if i == c.leader() {
+					want = heartbeatTimeout
+				}
+				if got := server.ReloadableConfig().ElectionTimeout; got != want {
+					t.Errorf("a %s with flushes of %v: got the timeout %v, want %v", server.State(), flush, got, want)
+				}
+			}
+		}
+	})
+}
+
+// The voter was probably storing a vote, and a second candidate would spoil that election.
+func TestLatePreVoteDoesNotCount(t *testing.T) {
+	for delay, want := range map[time.Duration]bool{0: true, 2 * heartbeatTimeout: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p, c := newPair(t, Hooks{}), newGroup(t, 1)
+			p.leader.failover.election.Store(c.transports[0].failover.election.Load())
+			var resp raft.RequestPreVoteResponse
+			result := inBackground(func() error { return p.leader.RequestPreVote("f", "f:1", &raft.RequestPreVoteRequest{Term: 9}, &resp) })
+			rpc := <-p.follower.Consumer()
+			time.Sleep(delay)
+			rpc.Respond(&raft.RequestPreVoteResponse{Term: 9, Granted: true}, nil)
+			must(t, <-result)
+			if resp.Granted != want {
+				t.Errorf("a pre-vote after %v: granted = %t, want %t", delay, resp.Granted, want)
+			}
+		})
+	}
+}
+
+// With more than three voters, others may still be storing their votes.
+func TestVoterDelaysItsOwnCampaign(t *testing.T) {
+	for size, want := range map[int]bool{3: false, 5: true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newGroup(t, size)
+			c.knownFlush.Store(int64(time.Second))
+			voter := (c.leader() + 1) % size
+			c.isolate(voter)
+			time.Sleep(4 * heartbeatTimeout)
+			transport := c.transports[voter]
+			election := transport.failover.election.Load()
+			if got := transport.campaignDelay(election); got != 0 {
+				t.Errorf("%d voters: got a delay of %v without a vote, want none", size, got)
+			}
+			transport.leadership.log.(*store).mayVote()
+			if got := transport.campaignDelay(election); (got > 0) != want {
+				t.Errorf("%d voters: got a delay of %v after a vote; want one: %t", size, got, want)
+			}
+		})
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const heartbeatTimeout = 400 * time.Millisecond
@@ -108,7 +107,6 @@ func (c *group) isolate(server int) {
 const trials = 30
 
 func TestDeadLeaderIsReplacedOnTime(t *testing.T) {
-	slowtest.Skip(t)
 	for name, lags := range map[string]bool{"equal logs": false, "the last voter lacks an entry": true} {
 		t.Run(name, func(t *testing.T) {
 			onTime := 0
@@ -147,7 +145,6 @@ func TestDeadLeaderIsReplacedOnTime(t *testing.T) {
 
 // A silent leader is left to the random timers, which seldom both fire soon after the timeout.
 func TestSlowLeaderIsNotDeposedSooner(t *testing.T) {
-	slowtest.Skip(t)
 	deposed := 0
 	for range trials {
 		synctest.Test(t, func(t *testing.T) {

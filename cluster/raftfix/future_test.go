@@ -50,3 +50,16 @@ func TestFuturesHaveShutdownChannel(t *testing.T) {
 		t.Errorf("an entry after the shutdown: %v", err)
 	}
 }
+
+// abandonedFuture has the field of the library's futures, and never completes.
+type abandonedFuture struct {
+	raft.Future
+	ShutdownCh chan struct{}
+}
+
+func TestEndWithSetsShutdownChannel(t *testing.T) {
+	end := make(chan struct{})
+	if got := EndWith(new(abandonedFuture), end).ShutdownCh; got != end {
+		t.Errorf("got the shutdown channel %v, want %v", got, end)
+	}
+}

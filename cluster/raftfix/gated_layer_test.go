@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/internal/simnet"
@@ -15,18 +14,8 @@ import (
 func TestUnclearedServerAcceptsNoStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cleared := simnet.New(1), make(chan struct{})
-		own, other := network.ListenPeer("f:1"), network.ListenPeer("leader:1")
-		own.SetClusterID("pair")
-		own.SetServer("f")
-		other.SetClusterID("pair")
-		follower := NewTransport(own, time.Minute, hclog.NewNullLogger(), Hooks{Seated: cleared})
-		leader := NewTransport(other, time.Minute, hclog.NewNullLogger(), Hooks{})
-		defer func() {
-			follower.Close()
-			leader.Close()
-			own.Close()
-			other.Close()
-		}()
+		follower := openTransport(t, listen(network, "f"), Hooks{Seated: cleared})
+		leader := openTransport(t, listen(network, "leader"), Hooks{})
 		go func() {
 			_ = leader.RequestVote("f", "f:1", new(raft.RequestVoteRequest), new(raft.RequestVoteResponse))
 		}()
@@ -37,5 +26,26 @@ func TestUnclearedServerAcceptsNoStream(t *testing.T) {
 		}
 		close(cleared)
 		<-follower.Consumer()
+	})
+}
+
+func TestUnclearedServerWinsNoPreVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cleared := make(chan struct{})
+		p := newPair(t, Hooks{Seated: cleared})
+		go func() {
+			rpc := <-p.follower.Consumer()
+			rpc.Respond(&raft.RequestPreVoteResponse{Term: 2, Granted: true}, nil)
+		}()
+		var resp raft.RequestPreVoteResponse
+		must(t, p.leader.RequestPreVote("f", "f:1", &raft.RequestPreVoteRequest{Term: 2}, &resp))
+		if resp.Granted {
+			t.Fatal("got a pre-vote before the clearance, want none")
+		}
+		close(cleared)
+		must(t, p.leader.RequestPreVote("f", "f:1", &raft.RequestPreVoteRequest{Term: 2}, &resp))
+		if !resp.Granted {
+			t.Error("got no pre-vote after the clearance, want one")
+		}
 	})
 }

@@ -2,11 +2,9 @@ package raftfix
 
 import (
 	"errors"
-	"net"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -24,18 +22,9 @@ func TestPipelineClosesAfterFinalResponse(t *testing.T) {
 		{"a later term", raft.AppendEntriesResponse{Term: 2, Success: true}, nil, true},
 		{"not on this disk", raft.AppendEntriesResponse{Term: 1, Success: true}, errors.New("the disk failed"), false},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			open := func() Transport {
-				l, err := net.Listen("tcp", "127.0.0.1:0")
-				if err != nil {
-					t.Fatal(err)
-				}
-				written := func(uint64, <-chan struct{}) error { return c.written }
-				p := NewTransport(fakeNetwork{raft: tcpLayer{Listener: l}}, time.Minute, hclog.NewNullLogger(), Hooks{Written: written})
-				t.Cleanup(func() { _ = p.Close() })
-				return p
-			}
-			follower, leader := open(), open()
+		runVirtual(t, c.name, func(t *testing.T) {
+			p := newPair(t, Hooks{Written: func(uint64, <-chan struct{}) error { return c.written }})
+			follower, leader := p.follower, p.leader
 			done := make(chan struct{})
 			defer close(done)
 			go func() {
@@ -48,7 +37,7 @@ func TestPipelineClosesAfterFinalResponse(t *testing.T) {
 					}
 				}
 			}()
-			pipeline, err := leader.AppendEntriesPipeline("follower", follower.LocalAddr())
+			pipeline, err := leader.AppendEntriesPipeline("f", follower.LocalAddr())
 			if err != nil {
 				t.Fatal(err)
 			}

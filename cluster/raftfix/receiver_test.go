@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/peer"
@@ -16,6 +17,13 @@ import (
 func startReceivingFollower(t *testing.T) *testFollower {
 	t.Helper()
 	f, storage, config := newFollower(t)
+	f.startReceiving(storage, config)
+	return f
+}
+
+func (f *testFollower) startReceiving(storage Storage, config *raft.Config) {
+	t := f.t
+	t.Helper()
 	network, stopped := simnet.New(1), make(chan struct{})
 	own, other := network.ListenPeer("f:1"), network.ListenPeer("leader:1")
 	own.SetClusterID("pair")
@@ -34,39 +42,37 @@ func startReceivingFollower(t *testing.T) *testFollower {
 		own.Close()
 		other.Close()
 	})
-	return f
 }
 
 // A snapshot that the log covers changes neither the members nor the state.
 func TestSnapshotWithinLogIsAcknowledged(t *testing.T) {
-	f := startReceivingFollower(t)
-	if !f.send(1, 0, 1, 4, 1) {
-		t.Fatal("refused")
-	}
-	f.grow(5)
-	if err := f.install(3, 1); err != nil {
-		t.Fatal(err)
-	}
-	f.wantMembers(3)
-	if !f.send(1, 1, 4, 6, 6) {
-		t.Fatal("refused")
-	}
-	f.wantApplied(1, 2, 3, 4, 6)
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		f.mustSend(1, 0, 1, 4, 1)
+		f.grow(5)
+		if err := f.install(3, 1); err != nil {
+			t.Fatal(err)
+		}
+		f.wantMembers(3)
+		f.mustSend(1, 1, 4, 6, 6)
+		f.wantApplied(1, 2, 3, 4, 6)
+	})
 }
 
 // The leader continues after its own snapshot, with entries that the follower has only in a newer one.
 func TestEntriesWithinSnapshotAreAcknowledged(t *testing.T) {
-	f := startReceivingFollower(t)
-	for _, index := range []uint64{8, 3} {
-		if err := f.install(index, 1); err != nil {
-			t.Fatalf("installing the snapshot of index %d: got %v, want nil", index, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		for _, index := range []uint64{8, 3} {
+			if err := f.install(index, 1); err != nil {
+				t.Fatalf("installing the snapshot of index %d: got %v, want nil", index, err)
+			}
 		}
-	}
-	if !f.send(1, 1, 4, 5, 5) || !f.send(1, 1, 6, 10, 10) {
-		t.Fatal("refused")
-	}
-	f.wantLog(9, 10)
-	f.wantApplied(9, 10)
+		f.mustSend(1, 1, 4, 5, 5)
+		f.mustSend(1, 1, 6, 10, 10)
+		f.wantLog(9, 10)
+		f.wantApplied(9, 10)
+	})
 }
 
 // The leader misses two acknowledgements, and replaces the first of those entries with its only snapshot.
@@ -107,11 +113,50 @@ func TestFollowerAheadOfSnapshotCatchesUp(t *testing.T) {
 
 // A snapshot of a later term proves nothing about the log of an earlier leader.
 func TestEntriesOfEarlierLeaderAreNotSkipped(t *testing.T) {
-	f := startReceivingFollower(t)
-	if err := f.install(5, 10); err != nil { // as from a deposed leader of term 9
-		t.Fatal(err)
-	}
-	if f.send(9, 9, 4, 6, 0) {
-		t.Error("the entries of term 9 are accepted after a snapshot of term 10, want a rejection")
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		if err := f.install(5, 10); err != nil { // as from a deposed leader of term 9
+			t.Fatal(err)
+		}
+		if f.send(9, 9, 4, 6, 0) {
+			t.Error("the entries of term 9 are accepted after a snapshot of term 10, want a rejection")
+		}
+	})
+}
+
+func TestConflictingSnapshotIsNotAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		f.mustSend(1, 0, 1, 8, 0)
+		if err := f.install(5, 2); err == nil {
+			t.Error("the snapshot is acknowledged, want an error")
+		}
+		f.wantLog(0, 0)
+		f.wantApplied()
+	})
+}
+
+func TestSnapshotOfDeposedLeaderIsNotAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		f.mustSend(1, 0, 1, 8, 0)
+		f.grantsVote("next", "next:1", 10)
+		if err := f.install(5, 1); err == nil {
+			t.Error("the snapshot of term 9 is acknowledged in term 10, want a rejection")
+		}
+	})
+}
+
+func TestRequestAfterSnapshotIsNotChanged(t *testing.T) {
+	for name, want := range map[string]raft.AppendEntriesRequest{
+		"a heartbeat":                        {Term: 3},
+		"another term at the snapshot's end": {Term: 3, PrevLogEntry: 5, PrevLogTerm: 2},
+		"later entries":                      {Term: 3, PrevLogEntry: 6, PrevLogTerm: 2, Entries: []*raft.Log{{Index: 7}}},
+	} {
+		got := want
+		skipCovered(&got, position{index: 5, term: 1})
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s: the request has changed (-want +got):\n%s", name, diff)
+		}
 	}
 }
