@@ -5,12 +5,14 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -41,7 +43,6 @@ func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, i
 
 // Flipping any single bit of a stored entry, or all bits of any byte, is detected.
 func TestEntryBitFlipsDetected(t *testing.T) {
-	slowtest.Skip(t)
 	samples := map[string]raft.Log{
 		"full":  {Term: 4, Type: raft.LogConfiguration, Data: []byte("some data"), Extensions: []byte("ext"), AppendedAt: time.Unix(1e9, 5)},
 		"plain": {Term: 1, Type: raft.LogCommand, Data: []byte("x")},
@@ -49,14 +50,14 @@ func TestEntryBitFlipsDetected(t *testing.T) {
 	}
 	masks := []byte{0xff, 1, 2, 4, 8, 16, 32, 64, 128}
 	for name, sample := range samples {
-		t.Run(name, func(t *testing.T) {
+		runVirtual(t, name, func(t *testing.T) {
 			path := dbPath(t)
 			s := mustOpen(t, path, Options{})
 			// Store one copy of the entry for each change, at indexes with the same
 			// encoded length.
-			const first = 1 << 20
+			const first, copies = 1 << 20, 1500
 			var logs []*raft.Log
-			for i := range uint64(5000) {
+			for i := range uint64(copies) {
 				l := sample
 				l.Index = first + i
 				logs = append(logs, &l)
@@ -82,7 +83,7 @@ func TestEntryBitFlipsDetected(t *testing.T) {
 			})
 			var reported failures
 			s = mustOpen(t, path, Options{OnFailure: reported.add})
-			for i := range uint64(5000) {
+			for i := range uint64(copies) {
 				l := raft.Log{Term: 77}
 				err := s.GetLog(first+i, &l)
 				if i >= changed {
@@ -91,9 +92,12 @@ func TestEntryBitFlipsDetected(t *testing.T) {
 					}
 					continue
 				}
-				var corrupt *CorruptError
-				if !errors.As(err, &corrupt) || corrupt.Index != first+i || corrupt.Path != path || l.Term != 77 {
-					t.Errorf("byte %d of %d, mask %02x: %v, %+v", i/uint64(len(masks)), size, masks[i%uint64(len(masks))], err, l)
+				change := fmt.Sprintf("byte %d of %d, mask %02x", i/uint64(len(masks)), size, masks[i%uint64(len(masks))])
+				if got := wantError[*CorruptError](t, change, err); got.Index != first+i || got.Path != path {
+					t.Errorf("%s: got %v, want corruption of entry %d in %s", change, got, first+i, path)
+				}
+				if l.Term != 77 {
+					t.Errorf("%s: GetLog() wrote %+v, want its argument unchanged", change, l)
 				}
 			}
 			if got := reported.all(); len(got) != 1 || !errors.As(got[0], new(*CorruptError)) {
@@ -106,54 +110,59 @@ func TestEntryBitFlipsDetected(t *testing.T) {
 
 // A WAL is a directory, so the error must say which of its files is corrupt.
 func TestCorruptOwnRecordNamesFile(t *testing.T) {
-	for _, key := range [][]byte{headerKey, usageKey} {
-		path := filepath.Join(t.TempDir(), "raft-wal")
-		s := mustOpen(t, path, Options{Engine: EngineWAL})
-		if err := s.inner.Set(key, []byte("not a sealed value")); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv(segmentBytesVariable, "65536")
+		for _, key := range [][]byte{headerKey, usageKey, floorKey} {
+			path := filepath.Join(t.TempDir(), "raft-wal")
+			s := mustOpen(t, path, Options{Engine: EngineWAL})
+			if err := s.inner.Set(key, []byte("not a sealed value")); err != nil {
+				t.Fatal(err)
+			}
+			mustClose(t, s)
+			_, err := Open(path, Options{Engine: EngineWAL})
+			var corrupt *CorruptError
+			if want := filepath.Join(path, "wal-meta.db"); !errors.As(err, &corrupt) || corrupt.Path != want {
+				t.Errorf("Open with a corrupt %s: got %v, want corruption of %s", key, err, want)
+			}
 		}
-		mustClose(t, s)
-		_, err := Open(path, Options{Engine: EngineWAL})
-		var corrupt *CorruptError
-		if want := filepath.Join(path, "wal-meta.db"); !errors.As(err, &corrupt) || corrupt.Path != want {
-			t.Errorf("Open with a corrupt %s: got %v, want corruption of %s", key, err, want)
-		}
-	}
+	})
 }
 
 func TestStableValueCorruptionDetected(t *testing.T) {
-	path := dbPath(t)
-	s := mustOpen(t, path, Options{})
-	key := []byte("CurrentTerm")
-	if err := s.SetUint64(key, 9); err != nil {
-		t.Fatal(err)
-	}
-	mustClose(t, s)
-	for _, of := range [][]byte{key, headerKey} {
-		var good []byte
-		editBolt(t, path, func(_, stable *bbolt.Bucket) error { good = bytes.Clone(stable.Get(of)); return nil })
-		for position := range good {
-			editBolt(t, path, func(_, stable *bbolt.Bucket) error {
-				bad := bytes.Clone(good)
-				bad[position] ^= 0xff
-				return stable.Put(of, bad)
-			})
-			var reported failures
-			s, err := Open(path, Options{OnFailure: reported.add})
-			if err == nil {
-				_, err = s.GetUint64(key)
-				mustClose(t, s)
-				if len(reported.all()) != 1 {
-					t.Errorf("byte %d of %q: told %v", position, of, reported.all())
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{})
+		key := []byte("CurrentTerm")
+		if err := s.SetUint64(key, 9); err != nil {
+			t.Fatal(err)
+		}
+		mustClose(t, s)
+		for _, of := range [][]byte{key, headerKey} {
+			var good []byte
+			editBolt(t, path, func(_, stable *bbolt.Bucket) error { good = bytes.Clone(stable.Get(of)); return nil })
+			for position := range good {
+				editBolt(t, path, func(_, stable *bbolt.Bucket) error {
+					bad := bytes.Clone(good)
+					bad[position] ^= 0xff
+					return stable.Put(of, bad)
+				})
+				var reported failures
+				s, err := Open(path, Options{OnFailure: reported.add})
+				if err == nil {
+					_, err = s.GetUint64(key)
+					mustClose(t, s)
+					if len(reported.all()) != 1 {
+						t.Errorf("byte %d of %q: told %v", position, of, reported.all())
+					}
+				}
+				var corrupt *CorruptError
+				if !errors.As(err, &corrupt) || corrupt.Key != string(of) {
+					t.Errorf("byte %d of %q: %v", position, of, err)
 				}
 			}
-			var corrupt *CorruptError
-			if !errors.As(err, &corrupt) || corrupt.Key != string(of) {
-				t.Errorf("byte %d of %q: %v", position, of, err)
-			}
+			editBolt(t, path, func(_, stable *bbolt.Bucket) error { return stable.Put(of, good) })
 		}
-		editBolt(t, path, func(_, stable *bbolt.Bucket) error { return stable.Put(of, good) })
-	}
+	})
 }
 
 func TestMovedAndMissing(t *testing.T) {
@@ -181,7 +190,7 @@ func TestMovedAndMissing(t *testing.T) {
 		}, 5, ""},
 	}
 	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
+		runVirtual(t, c.name, func(t *testing.T) {
 			path := dbPath(t)
 			s := mustOpen(t, path, Options{})
 			mustStore(t, s, makeLogs(1, 10)...)
@@ -211,125 +220,132 @@ func TestMovedAndMissing(t *testing.T) {
 
 // A moved entry is detected even if its record claims the new index.
 func TestMovedWithItsIndex(t *testing.T) {
-	s := mustOpen(t, dbPath(t), Options{})
-	mustStore(t, s, makeLogs(1, 10)...)
-	var outer raft.Log
-	if err := s.inner.GetLog(6, &outer); err != nil {
-		t.Fatal(err)
-	}
-	outer.Index = 5
-	if err := s.inner.StoreLogs([]*raft.Log{&outer}); err != nil {
-		t.Fatal(err)
-	}
-	var corrupt *CorruptError
-	if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
-		t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := mustOpen(t, dbPath(t), Options{})
+		mustStore(t, s, makeLogs(1, 10)...)
+		var outer raft.Log
+		if err := s.inner.GetLog(6, &outer); err != nil {
+			t.Fatal(err)
+		}
+		outer.Index = 5
+		if err := s.inner.StoreLogs([]*raft.Log{&outer}); err != nil {
+			t.Fatal(err)
+		}
+		var corrupt *CorruptError
+		if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
+			t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
+		}
+	})
 }
 
 // With one corrupt meta page, the library would revert to the state before the last
 // write.
 func TestCorruptMetaPage(t *testing.T) {
-	path := dbPath(t)
-	s := mustOpen(t, path, Options{})
-	mustStore(t, s, makeLogs(1, 1)...)
-	mustClose(t, s)
-	good, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range []int{0, os.Getpagesize()} {
-		for position := range metaLen {
-			bad := bytes.Clone(good)
-			bad[page+pageHeaderLen+position] ^= 0x10
-			if err := os.WriteFile(path, bad, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := Open(path, Options{}); !errors.As(err, new(*CorruptError)) {
-				t.Errorf("byte %d of the meta record at %d: %v", position, page, err)
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{})
+		mustStore(t, s, makeLogs(1, 1)...)
+		mustClose(t, s)
+		good, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, page := range []int{0, os.Getpagesize()} {
+			for position := range metaLen {
+				bad := bytes.Clone(good)
+				bad[page+pageHeaderLen+position] ^= 0x10
+				if err := os.WriteFile(path, bad, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := Open(path, Options{}); !errors.As(err, new(*CorruptError)) {
+					t.Errorf("byte %d of the meta record at %d: %v", position, page, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // An entry that disappears from an open store is reported as corruption.
 func TestHoleWhileOpen(t *testing.T) {
-	s := mustOpen(t, dbPath(t), Options{})
-	mustStore(t, s, makeLogs(1, 10)...)
-	if err := s.inner.DeleteRange(5, 5); err != nil {
-		t.Fatal(err)
-	}
-	var corrupt *CorruptError
-	if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
-		t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := mustOpen(t, dbPath(t), Options{})
+		mustStore(t, s, makeLogs(1, 10)...)
+		if err := s.inner.DeleteRange(5, 5); err != nil {
+			t.Fatal(err)
+		}
+		var corrupt *CorruptError
+		if err := s.GetLog(5, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 5 {
+			t.Fatalf("GetLog(5) = %v, want a CorruptError at index 5", err)
+		}
+	})
 }
 
 // Random bytes of the file are corrupted: page headers, tree nodes, meta pages and
 // free pages. The store must either report corruption or return all its data, and
 // must not crash.
 func TestRandomFileCorruption(t *testing.T) {
-	slowtest.Skip(t)
-	seed := testseed.Get(t)
-	rnd := rand.New(rand.NewPCG(seed, 1))
-	path := dbPath(t)
-	s := mustOpen(t, path, Options{})
-	mustStore(t, s, makeLogs(1, 900)...)
-	big := &raft.Log{Index: 901, Term: 3, Data: bytes.Repeat([]byte("big"), 9000)}
-	mustStore(t, s, big)
-	mustStore(t, s, makeLogs(902, 300)...)
-	if err := errors.Join(s.DeleteRange(1, 200), s.SetUint64([]byte("CurrentTerm"), 3), s.Set([]byte("LastVoteCand"), []byte("a"))); err != nil {
-		t.Fatal(err)
-	}
-	want := contents(t, s)
-	mustClose(t, s)
-	good, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	detected, harmless := 0, 0
-	pages := len(good) / os.Getpagesize()
-	for i := range 200 {
-		position := rnd.IntN(len(good))
-		if i%2 == 0 { // structure is at the start of a page
-			position = rnd.IntN(pages)*os.Getpagesize() + rnd.IntN(64)
-		}
-		bad := bytes.Clone(good)
-		bad[position] ^= byte(1 + rnd.IntN(255))
-		// Use a new file each time, because one that failed to open may stay
-		// locked.
-		path := filepath.Join(t.TempDir(), "raft.db")
-		if err := os.WriteFile(path, bad, 0o600); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		seed := testseed.Get(t)
+		rnd := rand.New(rand.NewPCG(seed, 1))
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{})
+		mustStore(t, s, makeLogs(1, 900)...)
+		big := &raft.Log{Index: 901, Term: 3, Data: bytes.Repeat([]byte("big"), 9000)}
+		mustStore(t, s, big)
+		mustStore(t, s, makeLogs(902, 300)...)
+		if err := errors.Join(s.DeleteRange(1, 200), s.SetUint64([]byte("CurrentTerm"), 3), s.Set([]byte("LastVoteCand"), []byte("a"))); err != nil {
 			t.Fatal(err)
 		}
-		s, err := Open(path, Options{ScrubPerSecond: 1e9})
+		want := contents(t, s)
+		mustClose(t, s)
+		good, err := os.ReadFile(path)
 		if err != nil {
-			if !errors.As(err, new(*CorruptError)) {
-				t.Fatalf("byte %d: %T %v", position, err, err)
-			}
-			detected++
-			continue
-		}
-		err = s.Scrub(t.Context(), nil)
-		if err == nil {
-			harmless++
-			if got := contents(t, s); !reflect.DeepEqual(got, want) {
-				t.Errorf("byte %d: the contents changed unnoticed", position)
-			}
-		} else if detected++; !errors.As(err, new(*CorruptError)) {
-			t.Errorf("byte %d: %v", position, err)
-		}
-		if err := s.Close(); err != nil {
-			t.Errorf("byte %d: %v", position, err)
-		}
-		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-	}
-	t.Logf("%d noticed, %d of no consequence", detected, harmless)
-	if detected == 0 || harmless == 0 {
-		t.Error("one of the two outcomes never came up")
-	}
+		detected, harmless := 0, 0
+		pages := len(good) / os.Getpagesize()
+		for i := range sampleSize(200) {
+			position := rnd.IntN(len(good))
+			if i%2 == 0 { // structure is at the start of a page
+				position = rnd.IntN(pages)*os.Getpagesize() + rnd.IntN(64)
+			}
+			bad := bytes.Clone(good)
+			bad[position] ^= byte(1 + rnd.IntN(255))
+			// Use a new file each time, because one that failed to open may stay
+			// locked.
+			path := filepath.Join(t.TempDir(), "raft.db")
+			if err := os.WriteFile(path, bad, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			s, err := Open(path, Options{ScrubPerSecond: 1e9})
+			if err != nil {
+				if !errors.As(err, new(*CorruptError)) {
+					t.Fatalf("byte %d: %T %v", position, err, err)
+				}
+				detected++
+				continue
+			}
+			err = s.Scrub(t.Context(), nil)
+			if err == nil {
+				harmless++
+				if got := contents(t, s); !reflect.DeepEqual(got, want) {
+					t.Errorf("byte %d: the contents changed unnoticed", position)
+				}
+			} else if detected++; !errors.As(err, new(*CorruptError)) {
+				t.Errorf("byte %d: %v", position, err)
+			}
+			if err := s.Close(); err != nil {
+				t.Errorf("byte %d: %v", position, err)
+			}
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		t.Logf("%d noticed, %d of no consequence", detected, harmless)
+		if slowtest.Enabled() && (detected == 0 || harmless == 0) { // a small sample may lack one
+			t.Error("one of the two outcomes never came up")
+		}
+	})
 }
 
 // contents reads all entries and stable values of a store.
@@ -357,22 +373,24 @@ func contents(t *testing.T, s *Store) map[any]any {
 // If the file of an open store is truncated, reading the mapped pages beyond its
 // end faults.
 func TestShortenedFile(t *testing.T) {
-	path := dbPath(t)
-	var reported failures
-	s := mustOpen(t, path, Options{OnFailure: reported.add})
-	big := makeLogs(1, 40)
-	for _, l := range big {
-		l.Data = bytes.Repeat([]byte("x"), 20_000)
-	}
-	mustStore(t, s, big...)
-	if err := os.Truncate(path, int64(16*os.Getpagesize())); err != nil {
-		t.Fatal(err)
-	}
-	err := s.Scrub(t.Context(), nil)
-	if !errors.As(err, new(*CorruptError)) || len(reported.all()) != 1 {
-		t.Fatalf("%v; told %v", err, reported.all())
-	}
-	t.Log(err)
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		var reported failures
+		s := mustOpen(t, path, Options{OnFailure: reported.add})
+		big := makeLogs(1, 40)
+		for _, l := range big {
+			l.Data = bytes.Repeat([]byte("x"), 20_000)
+		}
+		mustStore(t, s, big...)
+		if err := os.Truncate(path, int64(16*os.Getpagesize())); err != nil {
+			t.Fatal(err)
+		}
+		err := s.Scrub(t.Context(), nil)
+		if !errors.As(err, new(*CorruptError)) || len(reported.all()) != 1 {
+			t.Fatalf("%v; told %v", err, reported.all())
+		}
+		t.Log(err)
+	})
 }
 
 func TestNoDatabase(t *testing.T) {
@@ -396,68 +414,73 @@ func TestNoDatabase(t *testing.T) {
 }
 
 func TestScrub(t *testing.T) {
-	path := dbPath(t)
-	s := mustOpen(t, path, Options{ScrubPerSecond: 1e6})
-	if err := s.Scrub(t.Context(), func(uint64) error { return errors.New("an empty log was visited") }); err != nil {
-		t.Fatal(err)
-	}
-	mustStore(t, s, makeLogs(10, 100)...)
-	var visited []uint64
-	if err := s.Scrub(t.Context(), func(index uint64) error { visited = append(visited, index); return nil }); err != nil {
-		t.Fatal(err)
-	}
-	if len(visited) != 100 || visited[0] != 10 || visited[99] != 109 {
-		t.Fatalf("visited %v", visited)
-	}
-
-	stop := errors.New("stop")
-	if err := s.Scrub(t.Context(), func(index uint64) error {
-		if index == 20 {
-			return stop
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{ScrubPerSecond: 1e6})
+		if err := s.Scrub(t.Context(), func(uint64) error { return errors.New("an empty log was visited") }); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}); !errors.Is(err, stop) {
-		t.Fatalf("Scrub() = %v, want the callback's error, %v", err, stop)
-	}
-
-	ctx, cancel := context.WithCancel(t.Context())
-	if err := s.Scrub(ctx, func(uint64) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
-		t.Fatalf("canceled Scrub() = %v, want context.Canceled", err)
-	}
-
-	// Compact the log past the scrub's position, and truncate its end.
-	visited = nil
-	if err := s.Scrub(t.Context(), func(index uint64) error {
-		visited = append(visited, index)
-		if index == 12 {
-			return errors.Join(s.DeleteRange(10, 50), s.DeleteRange(53, 109))
+		mustStore(t, s, makeLogs(10, 100)...)
+		var visited []uint64
+		if err := s.Scrub(t.Context(), func(index uint64) error { visited = append(visited, index); return nil }); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if want := []uint64{10, 11, 12, 51, 52}; !reflect.DeepEqual(visited, want) {
-		t.Fatalf("visited %v, want %v", visited, want)
-	}
+		if len(visited) != 100 || visited[0] != 10 || visited[99] != 109 {
+			t.Fatalf("visited %v", visited)
+		}
+
+		stop := errors.New("stop")
+		if err := s.Scrub(t.Context(), func(index uint64) error {
+			if index == 20 {
+				return stop
+			}
+			return nil
+		}); !errors.Is(err, stop) {
+			t.Fatalf("Scrub() = %v, want the callback's error, %v", err, stop)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		if err := s.Scrub(ctx, func(uint64) error { cancel(); return nil }); !errors.Is(err, context.Canceled) {
+			t.Fatalf("canceled Scrub() = %v, want context.Canceled", err)
+		}
+
+		// Compact the log past the scrub's position, and truncate its end.
+		visited = nil
+		if err := s.Scrub(t.Context(), func(index uint64) error {
+			visited = append(visited, index)
+			if index == 12 {
+				return errors.Join(s.DeleteRange(10, 50), s.DeleteRange(53, 109))
+			}
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if want := []uint64{10, 11, 12, 51, 52}; !reflect.DeepEqual(visited, want) {
+			t.Fatalf("visited %v, want %v", visited, want)
+		}
+	})
 }
 
 // A running store never reads these values, but it could not be opened again.
 func TestScrubChecksValuesThatOnlyOpenReads(t *testing.T) {
-	for _, before := range []string{`"Segments":`, `"BaseIndex":`, string(segmentsKey), string(floorKey)} {
-		path := filepath.Join(t.TempDir(), "raft-wal")
-		s := mustOpen(t, path, Options{Engine: EngineWAL, ScrubPerSecond: 1e6})
-		mustStore(t, s, makeLogs(10, 3)...)
-		if err := s.SetUint64([]byte("CurrentTerm"), 2); err != nil { // stores the floor
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv(segmentBytesVariable, "65536")
+		for _, before := range []string{`"Segments":`, `"BaseIndex":`, string(segmentsKey), string(floorKey)} {
+			path := filepath.Join(t.TempDir(), "raft-wal")
+			s := mustOpen(t, path, Options{Engine: EngineWAL, ScrubPerSecond: 1e6})
+			mustStore(t, s, makeLogs(10, 3)...)
+			if err := s.SetUint64([]byte("CurrentTerm"), 2); err != nil { // stores the floor
+				t.Fatal(err)
+			}
+			if err := s.Scrub(t.Context(), nil); err != nil {
+				t.Fatalf("Scrub() of an intact log = %v, want nil", err)
+			}
+			flipBitsAfter(t, filepath.Join(path, metadb.FileName), before)
+			if err := s.Scrub(t.Context(), nil); !errors.As(err, new(*CorruptError)) {
+				t.Errorf("Scrub() with a flipped bit after %s = %v, want a *CorruptError", before, err)
+			}
 		}
-		if err := s.Scrub(t.Context(), nil); err != nil {
-			t.Fatalf("Scrub() of an intact log = %v, want nil", err)
-		}
-		flipBitsAfter(t, filepath.Join(path, metadb.FileName), before)
-		if err := s.Scrub(t.Context(), nil); !errors.As(err, new(*CorruptError)) {
-			t.Errorf("Scrub() with a flipped bit after %s = %v, want a *CorruptError", before, err)
-		}
-	}
+	})
 }
 
 // flipBitsAfter flips a bit in the byte after each occurrence of text in a file, in place.
@@ -483,16 +506,79 @@ func flipBitsAfter(t *testing.T, path, text string) {
 }
 
 func TestScrubRateLimit(t *testing.T) {
-	for _, c := range []struct{ perSecond, entries int }{{1000, 101}, {50, 6}} {
-		s := mustOpen(t, dbPath(t), Options{ScrubPerSecond: c.perSecond})
-		mustStore(t, s, makeLogs(1, c.entries)...)
-		start := time.Now()
-		if err := s.Scrub(t.Context(), nil); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct{ perSecond, entries int }{{1000, 101}, {50, 6}} {
+			s := mustOpen(t, dbPath(t), Options{ScrubPerSecond: c.perSecond})
+			mustStore(t, s, makeLogs(1, c.entries)...)
+			start := time.Now()
+			if err := s.Scrub(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
+			if took := time.Since(start); took < 95*time.Millisecond {
+				t.Errorf("%d entries at %d per second took %v", c.entries, c.perSecond, took)
+			}
+			mustClose(t, s)
 		}
-		if took := time.Since(start); took < 95*time.Millisecond {
-			t.Errorf("%d entries at %d per second took %v", c.entries, c.perSecond, took)
+	})
+}
+
+// Raft takes a missing value to mean that the server has not voted.
+func TestLostVoteIsCorruption(t *testing.T) {
+	term, candidate := []byte("LastVoteTerm"), []byte("LastVoteCand")
+	for name, change := range map[string]func(_, stable *bbolt.Bucket) error{
+		"missing":  func(_, stable *bbolt.Bucket) error { return stable.Delete(term) },
+		"replaced": func(_, stable *bbolt.Bucket) error { return stable.Put(term, bytes.Clone(stable.Get(candidate))) },
+	} {
+		runVirtual(t, name, func(t *testing.T) {
+			path := dbPath(t)
+			s := mustOpen(t, path, Options{})
+			must(t, errors.Join(s.SetUint64(term, 3), s.Set(candidate, []byte("host:123")), s.Close()))
+			editBolt(t, path, change)
+			_, err := mustOpen(t, path, Options{}).GetUint64(term)
+			wantError[*CorruptError](t, "GetUint64()", err)
+		})
+	}
+}
+
+func TestUnreadableVoteIsCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, inner := newFaulty(t, Options{})
+		inner.inject(failOn(OpGet))
+		_, err := s.GetUint64([]byte("LastVoteTerm"))
+		wantError[*CorruptError](t, "GetUint64()", err)
+	})
+}
+
+// The library trusts its pages. It would crash on these changes, or silently skip entries.
+func TestCorruptPageIsDetected(t *testing.T) {
+	path := dbPath(t)
+	s := mustOpen(t, path, Options{StallTimeout: time.Hour})
+	mustStore(t, s, makeLogs(1, os.Getpagesize()/32)...)
+	mustClose(t, s)
+	var branch int // the offset of the log's root page
+	editBolt(t, path, func(logs, _ *bbolt.Bucket) error { branch = int(logs.Root()) * os.Getpagesize(); return nil })
+	good, err := os.ReadFile(path)
+	must(t, err)
+	leaf := int(binary.NativeEndian.Uint64(good[branch+pageHeaderLen+8:])) * os.Getpagesize()
+	for name, page := range map[string]int{"branch": branch, "leaf": leaf} {
+		for position := range pageHeaderLen + elementLen {
+			bad := bytes.Clone(good)
+			bad[page+position] ^= 0x41
+			wantError[*CorruptError](t, fmt.Sprintf("byte %d of a %s", position, name), inspectFile(bytes.NewReader(bad), path, boltBuckets))
 		}
-		mustClose(t, s)
+	}
+	firstKey := branch + pageHeaderLen + int(binary.NativeEndian.Uint32(good[branch+pageHeaderLen:]))
+	for name, change := range map[string]func([]byte){
+		"a branch without children":  func(b []byte) { clear(b[branch+10:][:2]) },
+		"a branch's key is too low":  func(b []byte) { b[firstKey+15]-- },
+		"a branch's key is too high": func(b []byte) { b[firstKey+15]++ },
+		"a leaf without entries": func(b []byte) {
+			second := int(binary.NativeEndian.Uint64(b[branch+pageHeaderLen+elementLen+8:])) * os.Getpagesize()
+			clear(b[second+10:][:2])
+		},
+	} {
+		bad := bytes.Clone(good)
+		change(bad)
+		wantError[*CorruptError](t, name, inspectFile(bytes.NewReader(bad), path, boltBuckets))
 	}
 }

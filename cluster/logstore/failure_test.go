@@ -8,10 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // faulty is an Inner whose calls can be made to fail or hang.
@@ -37,7 +36,7 @@ func (f *faulty) check(op Op) error {
 			return err
 		}
 	}
-	if op.changesDisk() {
+	if writes[op] != nil {
 		f.writes.Add(1)
 	}
 	return nil
@@ -124,7 +123,7 @@ var writes = map[Op]func(*Store) error{
 func TestFailedWritePoisons(t *testing.T) {
 	for op, write := range writes {
 		for name, injected := range map[string]func(Op) error{"error": failOn(op), "panic": panicOn(op)} {
-			t.Run(string(op)+" "+name, func(t *testing.T) {
+			runVirtual(t, string(op)+" "+name, func(t *testing.T) {
 				var reported failures
 				s, inner := newFaulty(t, Options{OnFailure: reported.add})
 				mustStore(t, s, makeLogs(1, 10)...)
@@ -169,86 +168,92 @@ func TestFailedWritePoisons(t *testing.T) {
 
 // Writes that are queued behind a failing one fail too.
 func TestQueuedWritesFailAfterFailure(t *testing.T) {
-	s, inner := newFaulty(t, Options{})
-	mustStore(t, s, makeLogs(1, 10)...)
-	reached := inner.writes.Load()
-	started, release := make(chan struct{}), make(chan struct{})
-	var once sync.Once
-	inner.inject(func(Op) error {
-		failing := false
-		once.Do(func() { failing = true })
-		if !failing {
-			return nil
+	synctest.Test(t, func(t *testing.T) {
+		s, inner := newFaulty(t, Options{})
+		mustStore(t, s, makeLogs(1, 10)...)
+		reached := inner.writes.Load()
+		started, release := make(chan struct{}), make(chan struct{})
+		var once sync.Once
+		inner.inject(func(Op) error {
+			failing := false
+			once.Do(func() { failing = true })
+			if !failing {
+				return nil
+			}
+			close(started)
+			<-release
+			return errDisk
+		})
+		results := make(chan error)
+		go func() { results <- s.StoreLogs(makeLogs(11, 1)) }()
+		<-started
+		for range 5 {
+			go func() { results <- s.SetUint64([]byte("k"), 1) }()
 		}
-		close(started)
-		<-release
-		return errDisk
+		close(release)
+		for range 6 {
+			if err := <-results; !errors.Is(err, errDisk) {
+				t.Errorf("got %v", err)
+			}
+		}
+		if got := inner.writes.Load(); got != reached {
+			t.Errorf("%d writes reached the disk", got-reached)
+		}
 	})
-	results := make(chan error)
-	go func() { results <- s.StoreLogs(makeLogs(11, 1)) }()
-	<-started
-	for range 5 {
-		go func() { results <- s.SetUint64([]byte("k"), 1) }()
-	}
-	close(release)
-	for range 6 {
-		if err := <-results; !errors.Is(err, errDisk) {
-			t.Errorf("got %v", err)
-		}
-	}
-	if got := inner.writes.Load(); got != reached {
-		t.Errorf("%d writes reached the disk", got-reached)
-	}
 }
 
 // An entry that a failed deletion may have removed is not reported as corruption.
 func TestFailedDeletionMayHaveHappened(t *testing.T) {
-	var reported failures
-	s, inner := newFaulty(t, Options{OnFailure: reported.add})
-	mustStore(t, s, makeLogs(1, 10)...)
-	inner.inject(func(op Op) error {
-		if op != OpDeleteRange {
-			return nil
-		}
-		return errors.Join(errDisk, inner.Inner.DeleteRange(1, 3))
-	})
-	if err := s.DeleteRange(1, 3); !errors.Is(err, errDisk) {
-		t.Fatalf("DeleteRange() = %v, want %v", err, errDisk)
-	}
-	if err := s.GetLog(2, &raft.Log{}); !errors.Is(err, errDisk) {
-		t.Errorf("an entry that may be deleted: %v", err)
-	}
-	if len(reported.all()) != 1 {
-		t.Errorf("OnFailure was told %v", reported.all())
-	}
-}
-
-func TestFailedReadIsCorruption(t *testing.T) {
-	for _, injected := range []func(Op) error{failOn(OpGetLog), panicOn(OpGetLog)} {
+	synctest.Test(t, func(t *testing.T) {
 		var reported failures
 		s, inner := newFaulty(t, Options{OnFailure: reported.add})
 		mustStore(t, s, makeLogs(1, 10)...)
-		inner.inject(injected)
-		var corrupt *CorruptError
-		for range 3 {
-			if err := s.GetLog(4, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 4 {
-				t.Fatalf("GetLog(4) = %v, want a CorruptError at index 4", err)
+		inner.inject(func(op Op) error {
+			if op != OpDeleteRange {
+				return nil
 			}
+			return errors.Join(errDisk, inner.Inner.DeleteRange(1, 3))
+		})
+		if err := s.DeleteRange(1, 3); !errors.Is(err, errDisk) {
+			t.Fatalf("DeleteRange() = %v, want %v", err, errDisk)
+		}
+		if err := s.GetLog(2, &raft.Log{}); !errors.Is(err, errDisk) {
+			t.Errorf("an entry that may be deleted: %v", err)
 		}
 		if len(reported.all()) != 1 {
 			t.Errorf("OnFailure was told %v", reported.all())
 		}
-		if err := s.StoreLogs(makeLogs(11, 1)); err != nil {
-			t.Errorf("a bad read must not stop writes: %v", err)
+	})
+}
+
+func TestFailedReadIsCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, injected := range []func(Op) error{failOn(OpGetLog), panicOn(OpGetLog)} {
+			var reported failures
+			s, inner := newFaulty(t, Options{OnFailure: reported.add})
+			mustStore(t, s, makeLogs(1, 10)...)
+			inner.inject(injected)
+			var corrupt *CorruptError
+			for range 3 {
+				if err := s.GetLog(4, &raft.Log{}); !errors.As(err, &corrupt) || corrupt.Index != 4 {
+					t.Fatalf("GetLog(4) = %v, want a CorruptError at index 4", err)
+				}
+			}
+			if len(reported.all()) != 1 {
+				t.Errorf("OnFailure was told %v", reported.all())
+			}
+			if err := s.StoreLogs(makeLogs(11, 1)); err != nil {
+				t.Errorf("a bad read must not stop writes: %v", err)
+			}
 		}
-	}
+	})
 }
 
 // No caller gets an error before OnFailure has returned, not even one that finds
-// the corruption second.
+// the corruption second. That one waits for a mutex, so the test needs real time.
 func TestOnFailureRunsBeforeCallReturns(t *testing.T) {
 	notifying, release := make(chan struct{}), make(chan struct{})
-	s, inner := newFaulty(t, Options{OnFailure: func(error) { close(notifying); <-release }})
+	s, inner := newFaulty(t, Options{StallTimeout: time.Hour, OnFailure: func(error) { close(notifying); <-release }})
 	mustStore(t, s, makeLogs(1, 10)...)
 	inner.inject(failOn(OpGetLog))
 	results := make(chan error, 2)
@@ -301,11 +306,11 @@ func testWatchdog(t *testing.T, op Op, call func(*Store) error) {
 	})
 	result := make(chan error)
 	go func() { result <- call(s) }()
-	var stall *StallError
-	if err := <-reported; !errors.As(err, &stall) || stall.Op != op || stall.After < timeout || stall.Path != s.Path() {
-		t.Fatalf("told %v", err)
+	stall := wantError[*StallError](t, "OnFailure", <-reported)
+	if diff := cmp.Diff(&StallError{Path: s.Path(), Op: op, After: timeout}, stall); diff != "" {
+		t.Errorf("the reported stall differs (-want +got):\n%s", diff)
 	}
-	if !op.changesDisk() {
+	if writes[op] == nil {
 		if s.Err() != nil {
 			t.Errorf("a stalled read poisoned the store: %v", s.Err())
 		}
@@ -341,27 +346,27 @@ func testWatchdog(t *testing.T, op Op, call func(*Store) error) {
 }
 
 func TestStallDuringOpen(t *testing.T) {
-	slowtest.Skip(t)
-	bolt, err := raftboltdb.NewBoltStore(dbPath(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	reported := make(chan error, 1)
-	inner := &faulty{Inner: bolt}
-	inner.inject(func(op Op) error {
-		if op == OpSet {
-			if err := <-reported; !errors.As(err, new(*StallError)) {
-				t.Errorf("the store reported %v, want a StallError", err)
-			}
+	synctest.Test(t, func(t *testing.T) {
+		bolt, err := raftboltdb.NewBoltStore(dbPath(t))
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		reported := make(chan error, 1)
+		inner := &faulty{Inner: bolt}
+		inner.inject(func(op Op) error {
+			if op == OpSet {
+				if err := <-reported; !errors.As(err, new(*StallError)) {
+					t.Errorf("the store reported %v, want a StallError", err)
+				}
+			}
+			return nil
+		})
+		s, err := New("x", inner, Options{StallTimeout: time.Millisecond, OnFailure: func(err error) { reported <- err }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustClose(t, s)
 	})
-	s, err := New("x", inner, Options{StallTimeout: time.Millisecond, OnFailure: func(err error) { reported <- err }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.watch.timeout = time.Hour
-	mustClose(t, s)
 }
 
 func TestNewFails(t *testing.T) {
@@ -380,4 +385,17 @@ func TestNewFails(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestIdleStoreReportsNoStall(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine Engine) {
+		var reported failures
+		s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: reported.add})
+		mustStore(t, s, makeLogs(1, 1)...)
+		must(t, s.Scrub(t.Context(), nil))
+		time.Sleep(time.Hour)
+		if got := reported.all(); len(got) > 0 {
+			t.Errorf("got the failures %v, want none", got)
+		}
+	})
 }

@@ -12,12 +12,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 
 	"github.com/treenode/treenode/cluster/atrest"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -82,8 +84,8 @@ func wantEntries(t *testing.T, s *Store, want []*raft.Log) {
 		if err := s.GetLog(w.Index, &l); err != nil {
 			t.Fatal(err)
 		}
-		if l.Term != w.Term || l.Type != w.Type || !bytes.Equal(l.Data, w.Data) || !bytes.Equal(l.Extensions, w.Extensions) || !l.AppendedAt.Equal(w.AppendedAt) {
-			t.Errorf("entry %d: %+v, not %+v", w.Index, l, *w)
+		if diff := cmp.Diff(w, &l); diff != "" {
+			t.Errorf("entry %d differs (-want +got):\n%s", w.Index, diff)
 		}
 	}
 }
@@ -108,7 +110,6 @@ func wantKeys(t *testing.T, s *Store, want ...string) {
 // A log goes from unencrypted to one key, to another and back. At each step, a
 // missing key is reported by name, and never as corruption.
 func TestKeyRotation(t *testing.T) {
-	slowtest.Skip(t)
 	eachEngine(t, func(t *testing.T, engine Engine) {
 		path := dbPath(t)
 		var all []*raft.Log
@@ -150,9 +151,12 @@ func TestKeyRotation(t *testing.T) {
 			if err == nil {
 				mustClose(t, s)
 			}
-			var missing *atrest.MissingKeyError
-			if !errors.As(err, &missing) || errors.As(err, new(*CorruptError)) || missing.Path != path || len(f.all()) > 0 {
-				t.Errorf("with keys %s: %v", name, err)
+			missing := wantError[*atrest.MissingKeyError](t, "Open() with keys "+name, err)
+			if missing.Path != path {
+				t.Errorf("with keys %s: the error names %s, want %s", name, missing.Path, path)
+			}
+			if errors.As(err, new(*CorruptError)) || len(f.all()) > 0 {
+				t.Errorf("with keys %s: got %v and the failures %v, want no corruption", name, err, f.all())
 			}
 			if c, err := OpenCopy(path, engine, r.Keys()); !errors.As(err, &missing) || missing.Path != path {
 				t.Errorf("a copy with keys %s: %v, %v", name, c, err)
@@ -333,5 +337,30 @@ func FuzzOpenLog(f *testing.F) {
 		if verifyLog(7, outer) == "" {
 			openLog(outer, new(raft.Log), k) // must return for any input
 		}
+	})
+}
+
+// If the key were dropped during the write, the entry could never be read.
+func TestKeyOfWriteInProgressIsInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, inner := newFaulty(t, Options{Keys: testRing(t, "k1")})
+		inner.inject(func(Op) error {
+			wantKeys(t, s, "k1")
+			return nil
+		})
+		mustStore(t, s, makeLogs(1, 1)...)
+	})
+}
+
+// Without the record, no key would seem to be needed.
+func TestLostKeyUsageIsCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{Keys: testRing(t, "k1")})
+		mustStore(t, s, makeLogs(1, 1)...)
+		mustClose(t, s)
+		editBolt(t, path, func(_, stable *bbolt.Bucket) error { return stable.Delete(usageKey) })
+		_, err := Open(path, Options{})
+		wantError[*CorruptError](t, "Open()", err)
 	})
 }

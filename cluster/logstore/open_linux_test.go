@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // childVar makes this test binary run fullDisk in its working directory.
@@ -61,7 +63,7 @@ func fullDisk(path string) int {
 		return complain(err)
 	}
 	var reported failures
-	s, err := Open(path, Options{OnFailure: reported.add})
+	s, err := Open(path, Options{StallTimeout: time.Hour, OnFailure: reported.add})
 	if err != nil {
 		return complain(err)
 	}
@@ -152,24 +154,41 @@ func asNobody(t *testing.T, f func() error) error {
 }
 
 func TestScrubWithoutFileDescriptorsFindsNoCorruption(t *testing.T) {
-	var failure error
-	s := mustOpen(t, dbPath(t), Options{Engine: EngineWAL, OnFailure: func(err error) { failure = err }})
-	mustStore(t, s, makeLogs(1, 10)...)
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		var failure error
+		s := mustOpen(t, dbPath(t), Options{Engine: EngineWAL, OnFailure: func(err error) { failure = err }})
+		mustStore(t, s, makeLogs(1, 10)...)
+		var limit syscall.Rlimit
+		if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+			t.Fatal(err)
+		}
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}); err != nil {
+			t.Fatal(err)
+		}
+		err := s.Scrub(t.Context(), nil)
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+			t.Fatal(err)
+		}
+		if !errors.Is(err, syscall.EMFILE) || failure != nil {
+			t.Errorf("got %v and the failure %v, want EMFILE and no failure", err, failure)
+		}
+		if err := s.Scrub(t.Context(), nil); err != nil {
+			t.Errorf("got %v from the next scrub, want nil", err)
+		}
+	})
+}
+
+// Open must neither use a special file nor change its mode.
+func TestCannotOpenSpecialFile(t *testing.T) {
+	path := dbPath(t)
+	must(t, errors.Join(syscall.Mkfifo(path, 0o600), os.Chmod(path, 0o666)))
+	_, err := Open(path, Options{})
+	if got := wantError[*OpenError](t, "Open()", err); got.Path != path {
+		t.Errorf("the error names %s, want %s", got.Path, path)
 	}
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}); err != nil {
-		t.Fatal(err)
-	}
-	err := s.Scrub(t.Context(), nil)
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		t.Fatal(err)
-	}
-	if !errors.Is(err, syscall.EMFILE) || failure != nil {
-		t.Errorf("got %v and the failure %v, want EMFILE and no failure", err, failure)
-	}
-	if err := s.Scrub(t.Context(), nil); err != nil {
-		t.Errorf("got %v from the next scrub, want nil", err)
+	info, err := os.Stat(path)
+	must(t, err)
+	if got := info.Mode().Perm(); got != 0o666 {
+		t.Errorf("got the mode %v, want it unchanged", got)
 	}
 }

@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestMode(t *testing.T) {
@@ -34,23 +33,24 @@ func TestMode(t *testing.T) {
 // The lock belongs to the open file, so a second Store in this process is blocked
 // just like another process.
 func TestLocked(t *testing.T) {
-	slowtest.Skip(t)
-	path := dbPath(t)
-	s := mustOpen(t, path, Options{})
-	mustStore(t, s, makeLogs(1, 1)...)
-	start := time.Now()
-	_, err := Open(path, Options{})
-	took := time.Since(start)
-	var open *OpenError
-	if !errors.As(err, &open) || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
-		t.Fatalf("Open() of a locked store: got error %v, want an OpenError that wraps ErrLocked and names %s", err, path)
-	}
-	if took > 3*time.Second {
-		t.Errorf("it took %v", took)
-	}
-	mustStore(t, s, makeLogs(2, 1)...)
-	mustClose(t, s)
-	mustClose(t, mustOpen(t, path, Options{}))
+	eachEngine(t, func(t *testing.T, engine Engine) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{Engine: engine})
+		mustStore(t, s, makeLogs(1, 1)...)
+		start := time.Now()
+		_, err := Open(path, Options{Engine: engine})
+		took := time.Since(start)
+		var open *OpenError
+		if !errors.As(err, &open) || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
+			t.Fatalf("Open() of a locked store: got error %v, want an OpenError that wraps ErrLocked and names %s", err, path)
+		}
+		if took > 3*time.Second {
+			t.Errorf("it took %v", took)
+		}
+		mustStore(t, s, makeLogs(2, 1)...)
+		mustClose(t, s)
+		mustClose(t, mustOpen(t, path, Options{Engine: engine}))
+	})
 }
 
 func TestCannotOpen(t *testing.T) {
@@ -62,7 +62,6 @@ func TestCannotOpen(t *testing.T) {
 	for name, path := range map[string]string{
 		"no directory":          filepath.Join(dir, "none", "raft.db"),
 		"a directory":           dir,
-		"a device":              "/dev/null",
 		"a file as a directory": filepath.Join(file, "raft.db"),
 	} {
 		var open *OpenError
@@ -76,10 +75,51 @@ func TestCannotOpen(t *testing.T) {
 
 // A crash right after the file was created leaves it empty.
 func TestEmptyFile(t *testing.T) {
-	path := dbPath(t)
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s := mustOpen(t, path, Options{})
-	mustStore(t, s, makeLogs(1, 1)...)
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := mustOpen(t, path, Options{})
+		mustStore(t, s, makeLogs(1, 1)...)
+	})
+}
+
+// A copy of a store that is being written could lack entries.
+func TestOpenCopy(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine Engine) {
+		path := dbPath(t)
+		s := mustOpen(t, path, Options{Engine: engine})
+		mustStore(t, s, makeLogs(1, 3)...)
+		if _, err := OpenCopy(path, engine, nil); !errors.Is(err, ErrLocked) {
+			t.Fatalf("OpenCopy() of an open store: got %v, want ErrLocked", err)
+		}
+		mustClose(t, s)
+		copied, err := OpenCopy(path, engine, nil)
+		must(t, err)
+		defer copied.Close()
+		wantEntries(t, copied.Store, makeLogs(1, 3))
+		must(t, copied.DeleteRange(1, 3))
+		wantRange(t, mustOpen(t, path, Options{Engine: engine}), 1, 3)
+	})
+}
+
+func TestWALFilesArePrivate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, w := threeBatches(t)
+		dir := crashImage(t, w)
+		names := append(fileNames(t, dir), ".")
+		for _, name := range names {
+			must(t, os.Chmod(filepath.Join(dir, name), 0o755))
+		}
+		_, err := reopen(dir)
+		must(t, err)
+		for _, name := range names {
+			info, err := os.Stat(filepath.Join(dir, name))
+			must(t, err)
+			if info.Mode()&0o077 != 0 {
+				t.Errorf("%s has the mode %v, want access for its owner only", name, info.Mode())
+			}
+		}
+	})
 }

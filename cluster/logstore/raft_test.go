@@ -11,8 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // counter is a state machine that counts its commands.
@@ -55,7 +53,6 @@ func (counterSnapshot) Release() {}
 
 // TestRaft runs a Raft node on the store: start, apply, compact, restart.
 func TestRaft(t *testing.T) {
-	slowtest.Skip(t)
 	eachEngine(t, testRaft)
 }
 

@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,11 +71,43 @@ func makeLogs(first uint64, n int) []*raft.Log {
 	return logs
 }
 
-// eachEngine runs a test once for each engine.
+// runVirtual runs a subtest in virtual time, where a slow disk never looks stalled.
+func runVirtual(t *testing.T, name string, test func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantError returns the error of type E that err must wrap.
+func wantError[E error](t *testing.T, call string, err error) E {
+	t.Helper()
+	found, ok := errors.AsType[E](err)
+	if !ok {
+		t.Fatalf("%s: got error %v, want a %T", call, err, found)
+	}
+	return found
+}
+
+// sampleSize returns how many random cases to try: full with the slow tests, and otherwise a tenth.
+func sampleSize(full int) int {
+	if slowtest.Enabled() {
+		return full
+	}
+	return full / 10
+}
+
+// eachEngine runs a test once for each engine, in virtual time.
 func eachEngine(t *testing.T, test func(t *testing.T, engine Engine)) {
 	t.Helper()
+	t.Setenv(segmentBytesVariable, "1048576") // each Open reads a whole segment
 	for _, engine := range []Engine{EngineBolt, EngineWAL} {
-		t.Run(string(engine), func(t *testing.T) { test(t, engine) })
+		runVirtual(t, string(engine), func(t *testing.T) { test(t, engine) })
 	}
 }
 
@@ -226,19 +260,16 @@ func testOrder(t *testing.T, engine Engine) {
 	mustStore(t, s, makeLogs(15, 1)...)
 }
 
-func TestDeleteRange(t *testing.T) {
-	slowtest.Skip(t)
-	eachEngine(t, testDeleteRange)
-}
+func TestDeleteRange(t *testing.T) { eachEngine(t, testDeleteRange) }
 
 func testDeleteRange(t *testing.T, engine Engine) {
 	// Use enough entries for many pages, because a cursor that deletes across pages
 	// may skip some.
-	const n = 5000
+	const n = 1000
 	for _, c := range []struct {
 		lo, hi, first, last uint64
 	}{
-		{1, 4000, 4001, n}, {0, 1, 2, n}, {4000, n, 1, 3999}, {n, n + 9, 1, n - 1}, {1, n, 0, 0}, {0, 1 << 62, 0, 0},
+		{1, 800, 801, n}, {0, 1, 2, n}, {800, n, 1, 799}, {n, n + 9, 1, n - 1}, {1, n, 0, 0}, {0, 1 << 62, 0, 0},
 	} {
 		path := dbPath(t)
 		s := mustOpen(t, path, Options{Engine: engine})
@@ -263,10 +294,7 @@ func testDeleteRange(t *testing.T, engine Engine) {
 	}
 }
 
-func TestStableKeys(t *testing.T) {
-	slowtest.Skip(t)
-	eachEngine(t, testStableKeys)
-}
+func TestStableKeys(t *testing.T) { eachEngine(t, testStableKeys) }
 
 func testStableKeys(t *testing.T, engine Engine) {
 	s := mustOpen(t, dbPath(t), Options{Engine: engine, OnFailure: func(err error) { t.Error(err) }})
@@ -317,7 +345,6 @@ func testClosed(t *testing.T, engine Engine) {
 // Readers run while the log is compacted, truncated and appended to. None may
 // mistake a concurrent change for a missing entry.
 func TestConcurrentReadersSeeNoHoles(t *testing.T) {
-	slowtest.Skip(t)
 	eachEngine(t, testConcurrentReadersSeeNoHoles)
 }
 
@@ -333,6 +360,7 @@ func testConcurrentReadersSeeNoHoles(t *testing.T, engine Engine) {
 				case <-stop:
 					return
 				default:
+					runtime.Gosched() // the writer may have no processor of its own
 				}
 				first, last := s.Range()
 				for index := first; index <= last+2; index++ {

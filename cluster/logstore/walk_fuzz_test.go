@@ -6,13 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // FuzzInspect overwrites part of a valid file after its two checksummed meta pages.
 // inspect must return nil or a *CorruptError.
 func FuzzInspect(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "raft.db")
-	s, err := Open(path, Options{})
+	s, err := Open(path, Options{StallTimeout: time.Hour})
 	if err != nil {
 		f.Fatal(err)
 	}

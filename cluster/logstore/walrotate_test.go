@@ -5,70 +5,64 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A power failure may leave any part of a write to the last segment, and nothing that follows it.
 func TestTornEndOfSegment(t *testing.T) {
-	slowtest.Skip(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	for name, c := range map[string]struct {
-		empty       bool // the log has been compacted completely
-		write       func(*Store) error
-		whole, torn uint64 // the last index afterwards
-	}{
-		"full segment": {false, func(s *Store) error { return s.StoreLog(&raft.Log{Index: 9, Data: make([]byte, testSegmentBytes)}) }, 9, 8},
-		"truncation":   {false, func(s *Store) error { return s.DeleteRange(7, 8) }, 8, 8},
-		"first batch":  {true, func(s *Store) error { return s.StoreLogs(makeLogs(9, 2)) }, 10, 0},
-	} {
-		path, before := filepath.Join(t.TempDir(), "log"), t.TempDir()
-		s, err := openSmallWAL(path, Options{})
-		must(err)
-		mustStore(t, s, makeLogs(1, 8)...)
-		if c.empty {
-			must(s.DeleteRange(1, 8))
-		}
-		copyDir(t, path, before)
-		segments, err := listSegments(path)
-		must(err)
-		must(c.write(s))
-		mustClose(t, s)
-		written, err := os.ReadFile(segments[0])
-		must(err)
-		end := (len(bytes.TrimRight(written, "\x00")) + 7) / 8 * 8
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			empty       bool // the log has been compacted completely
+			write       func(*Store) error
+			whole, torn uint64 // the last index afterwards
+		}{
+			"full segment": {false, func(s *Store) error { return s.StoreLog(&raft.Log{Index: 9, Data: make([]byte, testSegmentBytes)}) }, 9, 8},
+			"truncation":   {false, func(s *Store) error { return s.DeleteRange(7, 8) }, 8, 8},
+			"first batch":  {true, func(s *Store) error { return s.StoreLogs(makeLogs(9, 2)) }, 10, 0},
+		} {
+			path, before := filepath.Join(t.TempDir(), "log"), t.TempDir()
+			s, err := openSmallWAL(path, Options{})
+			must(t, err)
+			mustStore(t, s, makeLogs(1, 8)...)
+			if c.empty {
+				must(t, s.DeleteRange(1, 8))
+			}
+			copyDir(t, path, before)
+			segments, err := listSegments(path)
+			must(t, err)
+			must(t, c.write(s))
+			mustClose(t, s)
+			written, err := os.ReadFile(segments[0])
+			must(t, err)
+			end := (len(bytes.TrimRight(written, "\x00")) + 7) / 8 * 8
 
-		// The write ends with 8 bytes of a header, 32 or more of an index, and 8 of a checksum.
-		for _, lost := range [][2]int{{0, 0}, {8, 0}, {24, 0}, {32, 16}, {48, 24}} {
-			crashed := t.TempDir()
-			copyDir(t, before, crashed)
-			content := bytes.Clone(written)
-			clear(content[end-lost[0] : end-lost[1]])
-			must(os.WriteFile(filepath.Join(crashed, filepath.Base(segments[0])), content, fileMode))
-			want := c.torn
-			if bytes.Equal(content, written) {
-				want = c.whole
-			}
-			for range 2 {
-				s, err := openSmallWAL(crashed, Options{})
-				if err != nil {
-					t.Fatalf("%s without the bytes %v before its end: got %v, want the log to open", name, lost, err)
+			// The write ends with 8 bytes of a header, 32 or more of an index, and 8 of a checksum.
+			for _, lost := range [][2]int{{0, 0}, {8, 0}, {24, 0}, {32, 16}, {48, 24}} {
+				crashed := t.TempDir()
+				copyDir(t, before, crashed)
+				content := bytes.Clone(written)
+				clear(content[end-lost[0] : end-lost[1]])
+				must(t, os.WriteFile(filepath.Join(crashed, filepath.Base(segments[0])), content, fileMode))
+				want := c.torn
+				if bytes.Equal(content, written) {
+					want = c.whole
 				}
-				if _, last := s.Range(); last != want {
-					t.Fatalf("%s without the bytes %v before its end: the last index is %d, want %d", name, lost, last, want)
+				for range 2 {
+					s, err := openSmallWAL(crashed, Options{})
+					if err != nil {
+						t.Fatalf("%s without the bytes %v before its end: got %v, want the log to open", name, lost, err)
+					}
+					if _, last := s.Range(); last != want {
+						t.Fatalf("%s without the bytes %v before its end: the last index is %d, want %d", name, lost, last, want)
+					}
+					want++
+					mustStore(t, s, makeLogs(want, 1)...)
+					must(t, s.Scrub(t.Context(), nil))
+					mustClose(t, s)
 				}
-				want++
-				mustStore(t, s, makeLogs(want, 1)...)
-				must(s.Scrub(t.Context(), nil))
-				mustClose(t, s)
 			}
 		}
-	}
+	})
 }
