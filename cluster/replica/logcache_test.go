@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"runtime"
+	"syscall"
 	"testing"
 	"weak"
 
@@ -58,4 +60,19 @@ func TestLogCacheKeepsNoFuture(t *testing.T) {
 		t.Error("the cache keeps the stored pointer alive, want a copy")
 	}
 	runtime.KeepAlive(c)
+}
+
+// fullStore rejects every entry.
+type fullStore struct{ emptyStore }
+
+func (fullStore) StoreLogs([]*raft.Log) error { return syscall.ENOSPC }
+
+func TestLogCacheKeepsNoFailedWrite(t *testing.T) {
+	c := newLogCache(fullStore{})
+	if err := c.StoreLog(&raft.Log{Index: 1}); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("StoreLog() = %v, want %v", err, syscall.ENOSPC)
+	}
+	if err := c.GetLog(1, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("GetLog() = %v, want %v", err, raft.ErrLogNotFound)
+	}
 }

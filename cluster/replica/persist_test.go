@@ -3,30 +3,36 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // Each of four chunks is flushed before the next one starts.
 func TestThrottledWriterFlushesChunks(t *testing.T) {
-	var to bytes.Buffer
-	var flushed []int
-	p := &throttledWriter{w: &to, stopped: make(chan struct{}), chunkStart: time.Now(), flush: func() error {
-		flushed = append(flushed, to.Len())
-		return nil
-	}}
-	part := make([]byte, persistChunkBytes/4)
-	for range 4*4 + 1 {
-		if _, err := p.Write(part); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		var to bytes.Buffer
+		var flushed []int
+		p := &throttledWriter{w: &to, stopped: make(chan struct{}), chunkStart: time.Now(), flush: func() error {
+			flushed = append(flushed, to.Len())
+			return nil
+		}}
+		part := make([]byte, persistChunkBytes/4)
+		for range 4*4 + 1 {
+			if _, err := p.Write(part); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if len(flushed) != 4 || flushed[3] != 4*persistChunkBytes {
-		t.Errorf("flushed at %v", flushed)
-	}
-	if to.Len() != 17*len(part) {
-		t.Errorf("%d bytes were written", to.Len())
-	}
+		if len(flushed) != 4 || flushed[3] != 4*persistChunkBytes {
+			t.Errorf("flushed at %v", flushed)
+		}
+		if to.Len() != 17*len(part) {
+			t.Errorf("%d bytes were written", to.Len())
+		}
+	})
 }
 
 // A write fails if the node stops or the flush fails.
@@ -43,4 +49,36 @@ func TestThrottledWriterErrors(t *testing.T) {
 	if _, err := p.Write(make([]byte, persistChunkBytes)); !errors.Is(err, broken) {
 		t.Errorf("with a broken disk: %v", err)
 	}
+}
+
+// failingAudit is an audit log that cannot be flushed.
+type failingAudit struct{ auditLog }
+
+func (failingAudit) Sync(uint64) error { return syscall.EIO }
+func (failingAudit) Close() error      { return nil }
+
+func TestSnapshotDropsNoUnauditedEntry(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		leader.write()
+		leader.audit = failingAudit{}
+		if err := leader.Snapshot(); err == nil || leader.FirstIndex() != 1 {
+			t.Errorf("Snapshot() = %v, and the log begins at %d; want an error and the whole log", err, leader.FirstIndex())
+		}
+	})
+}
+
+func TestSnapshotHasStateOfItsCapture(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		want := leader.write()
+		snapshot, err := fsmAdapter{leader.Replica}.Snapshot()
+		must(t, err)
+		leader.addUser()
+		sink, err := leader.snapshots.Create(raft.SnapshotVersionMax, want, leader.CurrentTerm(), raft.Configuration{}, 1, leader.transport)
+		must(t, err)
+		must(t, snapshot.Persist(sink))
+		leader.restart()
+		if got := leader.View().Index; got != want {
+			t.Errorf("the snapshot has the state of index %d, want %d", got, want)
+		}
+	})
 }
