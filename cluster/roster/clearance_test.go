@@ -2,14 +2,19 @@ package roster
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/cluster/signal"
 	"github.com/treenode/treenode/cluster/witness"
 )
 
@@ -123,4 +128,211 @@ func TestNonVoterAwaitsAllVoters(t *testing.T) {
 	if err := r.reportProgress(); err != nil || r.clearance.allCleared.Load() {
 		t.Errorf("got all cleared %t and error %v, want neither", r.clearance.allCleared.Load(), err)
 	}
+}
+
+func TestClearanceNeedsMajority(t *testing.T) {
+	for _, c := range []struct {
+		voters, nonVoters, down string
+		want                    outcome
+	}{
+		{"a", "b", "b", cleared},
+		{"ab", "", "b", awaitsVoters},
+		{"abc", "", "c", cleared},
+		{"abc", "d", "bc", awaitsVoters},
+		{"abcd", "", "cd", awaitsVoters},
+		{"abcde", "", "de", cleared},
+		{"abcde", "", "cde", awaitsVoters},
+		{"bcd", "a", "d", cleared},
+		{"bcd", "a", "cd", awaitsVoters},
+	} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+			onSite(t, members(c.voters, c.nonVoters), func(_ *testing.T, s site, a *testNode) {
+				s.each(c.down, (*testNode).disconnect)
+				a.restart()
+				a.request(c.want)
+			})
+		})
+	}
+}
+
+func TestRollbackIsDetectedAtStart(t *testing.T) {
+	for name, rollBack := range map[string]func(*testNode){
+		"an entry is lost": func(n *testNode) { n.lastIndex-- },
+		"a term is lost":   func(n *testNode) { n.lastTerm-- },
+		"a start is lost":  func(n *testNode) { must(n.t, datadir.Seat{}.Save(n.dir)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSite(t, members("abc", ""), func(t *testing.T, s site, a *testNode) {
+				s["c"].disconnect()
+				a.roster.TellLast(t.Context())
+				s["c"].failure = nil
+				s["b"].restart() // its record must be durable, and is the only one
+				rollBack(a)
+				a.restart()
+				go a.roster.KeepSeat()
+				a.wantStop(outdated)
+				a.request(outdated)
+			})
+		})
+	}
+}
+
+func TestIntactServerIsClearedAtEachStart(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, _ site, a *testNode) {
+		for range 3 {
+			a.restart()
+			a.request(cleared)
+		}
+	})
+}
+
+func TestRestartedServersClearEachOther(t *testing.T) {
+	onSite(t, members("abc", ""), func(t *testing.T, s site, a *testNode) {
+		s.each("abc", (*testNode).restart)
+		s.each("abc", func(n *testNode) { go n.roster.KeepSeat() })
+		a.wantRunning()
+		s.each("abc", func(n *testNode) {
+			if !signal.Closed(n.roster.Seated()) {
+				t.Errorf("node %s waits for %q, want it cleared", n.addr, n.roster.Waiting())
+			}
+		})
+	})
+}
+
+func TestWaitingAloneClearsNobody(t *testing.T) {
+	onSite(t, members("ab", ""), func(t *testing.T, s site, a *testNode) {
+		s["b"].disconnect()
+		a.restart()
+		go a.roster.KeepSeat()
+		time.Sleep(time.Minute)
+		if signal.Closed(a.roster.Seated()) || a.roster.Waiting() == "" {
+			t.Errorf("got the reason %q, want the server to wait for its voters", a.roster.Waiting())
+		}
+	})
+}
+
+func TestStrangersClearNobody(t *testing.T) {
+	onSite(t, members("abc", ""), func(t *testing.T, s site, a *testNode) {
+		s["b"].identity.ClusterID = "another"
+		s.add(t, "c@2", "c", nil) // it has lost its directory
+		s.add(t, "d@1", "d", members("d", ""))
+		a.join = []string{"d"}
+		a.restart()
+		a.request(awaitsVoters)
+	})
+}
+
+func TestRebuiltVoterCounts(t *testing.T) {
+	onSite(t, members("ab", ""), func(t *testing.T, s site, a *testNode) {
+		s.add(t, "b@2", "b", append(members("a", ""), raft.Server{ID: "b@2", Address: "b"}))
+		a.restart()
+		a.request(cleared)
+	})
+}
+
+func TestVoterThatCannotRecordDoesNotCount(t *testing.T) {
+	onSite(t, members("ab", ""), func(_ *testing.T, s site, a *testNode) {
+		s["b"].roster.clearance.peers.Save = func([]witness.Claim) error { return syscall.ENOSPC }
+		a.restart()
+		a.request(awaitsVoters)
+	})
+}
+
+func TestMajorityOfLaterConfigurationClears(t *testing.T) {
+	onSite(t, members("abcde", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("b", members("abc", ""))
+		s.each("cde", (*testNode).disconnect)
+		a.restart()
+		a.request(cleared)
+	})
+}
+
+func TestMajorityOfOwnConfigurationClears(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("b", members("abcd", ""))
+		s["c"].disconnect()
+		a.restart()
+		a.request(cleared)
+	})
+}
+
+// The directory knows only itself. The join address knows the member that has a record of it.
+func TestRollbackIsDetectedByUnknownMember(t *testing.T) {
+	onSite(t, members("abc", ""), func(t *testing.T, s site, a *testNode) {
+		s["b"].disconnect()
+		a.roster.TellLast(t.Context())
+		s["b"].failure = nil
+		a.servers, a.join = members("a", ""), []string{"b"}
+		a.lastIndex--
+		a.restart()
+		a.request(outdated)
+	})
+}
+
+func TestLaterTermOutranksLongerLog(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("b", members("bc", ""))
+		s["b"].lastTerm++
+		a.lastIndex += 100
+		a.restart()
+		a.request(awaitsLeader)
+	})
+}
+
+func TestJoiningServerIsCleared(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("abc", members("bc", ""))
+		s["b"].leader = "b"
+		a.servers, a.join = members("xyz", ""), []string{"b"}
+		a.restart()
+		a.request(cleared)
+	})
+}
+
+func TestSupersededDirectoryIsOutdated(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("bc", append(members("bc", ""), raft.Server{ID: "a@2", Address: "a"}))
+		a.restart()
+		a.request(outdated)
+	})
+}
+
+// A removal may be lost with its leader, so the leader must report it without interruption.
+func TestRemovalMustBeConfirmed(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("bc", members("bc", ""))
+		a.restart()
+		for _, leader := range []string{"", "", "b", "", "b"} {
+			time.Sleep(removalConfirmDelay)
+			s["b"].leader = leader
+			a.request(awaitsLeader)
+		}
+		time.Sleep(removalConfirmDelay)
+		a.request(removed)
+	})
+}
+
+func TestRemovedServerWithLongestLogIsNotCleared(t *testing.T) {
+	onSite(t, members("abc", ""), func(_ *testing.T, s site, a *testNode) {
+		s.reconfigure("bc", members("bc", ""))
+		s["b"].leader = "b"
+		a.lastIndex += 100
+		a.restart()
+		a.request(awaitsLeader)
+	})
+}
+
+func TestTrustLastsForOneClearance(t *testing.T) {
+	onSite(t, members("abc", ""), func(t *testing.T, s site, a *testNode) {
+		a.roster.TellLast(t.Context())
+		a.lastIndex--
+		a.roster.clearance.record.Trusted = true
+		must(t, a.roster.clearance.record.Save(a.dir))
+		s.reconfigure("c", members("bc", ""))
+		a.restart()
+		a.request(cleared)
+		a.lastIndex--
+		a.restart()
+		a.request(outdated)
+	})
 }

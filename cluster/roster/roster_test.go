@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -88,19 +90,64 @@ func testAllRead(t *testing.T) {
 // A new leader waits for the clocks of a majority, not for a machine that is down.
 // A cluster time that one of them reports takes precedence over any wall clock.
 func TestAgreeOnTimeNeedsMajority(t *testing.T) {
-	t.Parallel()
-	now := time.Now().UnixMicro()
-	const known = 1 << 50
-	r := newTestRoster(&peer.Hello{Clock: now, Time: known}, nil)
-	if err := r.AgreeOnTime(t.Context(), true); err != nil { // would hang if it waited for the unreachable voter
-		t.Fatal(err)
-	}
-	if at, ok := r.Time(); !ok || at < known || at > known+tree.Time(time.Hour.Microseconds()) {
-		t.Errorf("the time is %v, %v", at, ok)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if err := newTestRoster(nil, nil).AgreeOnTime(ctx, true); err == nil {
-		t.Error("one voter of three knows the time by itself")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now().UnixMicro()
+		const known = 1 << 50
+		r := newTestRoster(&peer.Hello{Clock: now, Time: known}, nil)
+		if err := r.AgreeOnTime(t.Context(), true); err != nil { // would hang if it waited for the unreachable voter
+			t.Fatal(err)
+		}
+		if at, ok := r.Time(); !ok || at < known || at > known+tree.Time(time.Hour.Microseconds()) {
+			t.Errorf("the time is %v, %v", at, ok)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if err := newTestRoster(nil, nil).AgreeOnTime(ctx, true); err == nil {
+			t.Error("one voter of three knows the time by itself")
+		}
+	})
+}
+
+// A change of members must not rely on a voter that could not complete a majority.
+func TestAbsent(t *testing.T) {
+	onSite(t, members("abcdef", "g"), func(t *testing.T, s site, a *testNode) {
+		s.each("cg", (*testNode).disconnect)
+		s.add(t, "d@2", "d", nil)
+		s["e"].restart()
+		s["f"].lastIndex--
+		got := slices.Sorted(maps.Keys(a.roster.Absent(t.Context(), a.servers, a.lastIndex+maxVoterLag)))
+		if want := []raft.ServerID{"c@1", "d@1", "e@1", "f@1"}; !slices.Equal(got, want) {
+			t.Errorf("Absent() = %v, want %v", got, want)
+		}
+	})
+}
+
+// addressBook records where a node has found other members.
+type addressBook struct {
+	*testNode
+	found map[raft.ServerID]string
+}
+
+func (b addressBook) Configured() ([]raft.Server, error) { return b.Servers() }
+
+func (b addressBook) Found(s raft.Server, addr string) bool {
+	b.found[s.ID] = addr
+	return true
+}
+
+func TestOnlyMissingMembersAreFoundElsewhere(t *testing.T) {
+	onSite(t, members("abcd", ""), func(t *testing.T, s site, a *testNode) {
+		s.add(t, "b@1", "x", nil) // a copy, whose original still responds
+		s.add(t, "c@1", "y", nil)
+		s.add(t, "d@1", "z", nil).identity.ClusterID = "another"
+		s.each("cd", (*testNode).disconnect)
+		book := addressBook{a, map[raft.ServerID]string{}}
+		a.roster.Replica, a.roster.Join = book, []string{"x", "y", "z"}
+		go a.roster.FindMembers()
+		time.Sleep(LookInterval)
+		synctest.Wait()
+		if want := (map[raft.ServerID]string{"c@1": "y"}); !maps.Equal(book.found, want) {
+			t.Errorf("found %v, want %v", book.found, want)
+		}
+	})
 }
