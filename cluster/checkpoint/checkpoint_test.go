@@ -30,10 +30,11 @@ type fakeCluster struct {
 // fakeVoter is a voter with a fixed digest.
 type fakeVoter struct {
 	*Checker
-	cluster *fakeCluster
-	digest  byte // 0 if the voter is down
-	view    *fsm.View
-	halted  chan *Divergence
+	cluster  *fakeCluster
+	digest   byte // 0 if the voter is down
+	view     *fsm.View
+	halted   chan *Divergence
+	suffrage raft.ServerSuffrage
 }
 
 func newFakeCluster(digests ...byte) *fakeCluster {
@@ -75,7 +76,7 @@ func (v *fakeVoter) View() *fsm.View { return v.view }
 
 func (v *fakeVoter) Servers() (servers []raft.Server, _ error) {
 	for _, s := range v.cluster.all {
-		servers = append(servers, raft.Server{ID: raft.ServerID(s.Self), Address: raft.ServerAddress(s.Self)})
+		servers = append(servers, raft.Server{ID: raft.ServerID(s.Self), Address: raft.ServerAddress(s.Self), Suffrage: s.suffrage})
 	}
 	return servers, nil
 }
@@ -133,4 +134,24 @@ func TestCheckpointHaltsDivergentVoters(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNonVotersDoNotDecideTheDigest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newFakeCluster(1, 2, 2)
+		cluster.all[1].suffrage, cluster.all[2].suffrage = raft.Nonvoter, raft.Nonvoter
+		if made, err := cluster.all[0].Checkpoint(t.Context()); err != nil || made.Digest != (Digest{1}) {
+			t.Errorf("Checkpoint() = %+v, %v; want the only voter's digest", made, err)
+		}
+	})
+}
+
+// Voters that are down are no evidence of a divergence.
+func TestMissingDigestsHaltNoVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := newFakeCluster(1, 0, 0).all[0]
+		if _, err := leader.Checkpoint(t.Context()); !errors.Is(err, errNoMajority) || len(leader.halted) > 0 {
+			t.Errorf("got %v and %d halts, want %v and none", err, len(leader.halted), errNoMajority)
+		}
+	})
 }
