@@ -1,4 +1,4 @@
-// Package ui serves the embedded web interface. It shows how full the store is,
+// Package ui serves the embedded web interface. It shows the trees, how full the store is,
 // where resources are, who holds them, how jobs have ended, why a request does not
 // fit, and whether the cluster is healthy.
 // This package is not meant for use outside treenode: programs use package client.
@@ -13,12 +13,15 @@
 //
 // # Views
 //
-// The browser keeps the token only for its tab. The role user sees Status, Jobs, Capacity, Find and Projects. With
+// The browser keeps the token only for its tab. The role user sees Status, Jobs, Trees, Capacity, Find and Projects. With
 // Keystone, the page needs admin, or reader with system scope. Without a leader, it shows this node's data, and Jobs
 // keeps its last list.
 //
 // Jobs needs format level 11. It covers 1, 7 or 30 days, and shows for each name the counts by state and the reasons of the three
 // newest failures. A click on a name or a count lists up to 200 jobs, and a click on a command selects the command for copying.
+//
+// Trees reads each open row with its own request, so a provider that moves between two of them can be missing until the
+// next refresh. An open row closes if it is renamed while an older sibling is removed.
 //
 // Capacity shows each device with its holder, for up to 256 hosts with at most 64 devices each, if the window is wide
 // enough. Otherwise each box is a host, and its colour shows how full it is. Hatched boxes are out of service. Find

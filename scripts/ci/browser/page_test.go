@@ -14,13 +14,15 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// patience limits a whole test, which takes some seconds.
+// patience limits each wait for a condition.
 const patience = time.Minute
 
 // tab is a browser's window.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
+	// deadline closes the browser. Each step restarts it.
+	deadline *time.Timer
 }
 
 // open starts a browser. Whatever its console complains about fails the test, unless it
@@ -37,7 +39,8 @@ func open(t *testing.T, expected ...string) tab {
 	if browser == "" {
 		t.Skip("no chromium here")
 	}
-	bounded, cancel := context.WithTimeout(context.Background(), patience)
+	bounded, cancel := context.WithCancel(context.Background())
+	deadline := time.AfterFunc(patience, cancel)
 	t.Cleanup(cancel)
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser), chromedp.NoSandbox, chromedp.WindowSize(1280, 900))
 	allocated, cancel := chromedp.NewExecAllocator(bounded, options...)
@@ -66,11 +69,12 @@ func open(t *testing.T, expected ...string) tab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return tab{t, ctx}
+	return tab{t, ctx, deadline}
 }
 
 func (b tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
+	b.deadline.Reset(patience)
 	if err := chromedp.Do(b.ctx, actions...); err != nil {
 		b.t.Fatalf("%v; the page shows:\n%s", err, b.text())
 	}
@@ -88,12 +92,13 @@ func (b tab) text() string {
 // sees waits until the page shows all of that.
 func (b tab) sees(words ...string) {
 	b.t.Helper()
+	b.deadline.Reset(patience)
 	for _, word := range words {
 		for !strings.Contains(b.text(), word) {
 			if b.ctx.Err() != nil {
 				b.t.Fatalf("%q did not appear", word)
 			}
-			b.do(chromedp.Sleep(50 * time.Millisecond)) // between two looks
+			time.Sleep(50 * time.Millisecond) // between two looks
 		}
 	}
 }
@@ -105,12 +110,16 @@ func TestPage(t *testing.T) {
 	nodes := farm(t, binary)
 	sh := shellOf(binary, nodes)
 	const markup = `<img src=x onerror=alert(1)>`
-	sh.run(t, "provider", "create", markup)
 
 	b := open(t, "Failed to load resource: ") // a node is killed, and unknown names are requested
 	follower := nodes[1].url
 	b.do(chromedp.Navigate(follower + "/"))
 	b.sees("Status", "train-7")
+	b.do(chromedp.Click(`//nav/a[text()="Trees"]`))
+	b.sees("host-4-gpu-3", "LICENCE", "held by train-7")
+	b.choose("host-1")
+	b.fitsPhone("trees-farm")
+	sh.run(t, "provider", "create", markup)
 	b.do(chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.sees("Capacity", "PGPU", "31% of 16", "rack-1", "rack-2", markup)
 	if images, err := chromedp.Run(b.ctx, chromedp.Evaluate[int](`document.images.length`)); err != nil || images != 0 {
@@ -119,6 +128,7 @@ func TestPage(t *testing.T) {
 	b.groups()
 	b.do(chromedp.Click(`//a[text()="rack-1"]`))
 	b.sees("host-1", "held by train-7", "host-2")
+	b.screenshot("provider")
 	b.do(chromedp.Click(`//a[text()="host-1"]`))
 	b.sees("Who holds it", "1 consumer")
 	b.do(chromedp.Navigate(follower + "/ui/#/capacity?class=CUSTOM_GONE"))
@@ -181,15 +191,18 @@ func (b tab) keyboard() {
 // becomes waits until an expression has a value.
 func (b tab) becomes(expression, want string) {
 	b.t.Helper()
+	b.deadline.Reset(patience)
+	var last string
 	for {
 		got, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](expression))
 		if err == nil && got == want {
 			return
 		}
 		if err != nil || b.ctx.Err() != nil {
-			b.t.Fatalf("%s is %q, want %q: %v", expression, got, want, err)
+			b.t.Fatalf("%s is %q, want %q: %v", expression, last, want, err)
 		}
-		b.do(chromedp.Sleep(50 * time.Millisecond)) // between two looks
+		last = got
+		time.Sleep(50 * time.Millisecond) // between two looks
 	}
 }
 

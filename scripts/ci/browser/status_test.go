@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var screenshots = flag.String("screenshots", "", "directory for pictures of the page; docs/using/web-page.png is the top 1053 rows of status-4.png, in 256 colours")
+var screenshots = flag.String("screenshots", "", "directory for pictures of the page; docs/using/web-page.png is the top 1053 rows of status-4.png, and trees.png the top 745 of trees-farm.png, in 256 colours")
 
 type object = map[string]any
 
@@ -27,7 +27,7 @@ type lab struct {
 	url, admin, user string
 }
 
-func newLab(t *testing.T) lab {
+func newLab(t *testing.T, flags ...string) lab {
 	t.Helper()
 	sh, tokens, address := shell{binary: program(t)}, filepath.Join(t.TempDir(), "tokens.yaml"), freeAddress(t)
 	l := lab{
@@ -35,8 +35,11 @@ func newLab(t *testing.T) lab {
 		admin: sh.run(t, "token", "new", "--user", "root", "--project", "lab", "--roles", "admin", "--file", tokens),
 		user:  sh.run(t, "token", "new", "--user", "eva", "--project", "lab", "--roles", "user", "--file", tokens),
 	}
-	start(t, sh.binary, "serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
-		"--audit-dir", t.TempDir(), "--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error")
+	args := []string{
+		"serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
+		"--audit-dir", t.TempDir(), "--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error",
+	}
+	start(t, sh.binary, append(args, flags...)...)
 	waitFor(t, l.url+"/readyz")
 	return l
 }
@@ -152,6 +155,7 @@ func (b tab) screenshot(name string) {
 	if *screenshots == "" {
 		return
 	}
+	b.run(`document.getAnimations().forEach((a) => a.finish())`)
 	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 	if err == nil {
 		err = os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o600)

@@ -38,15 +38,18 @@ const silence = 10_000, search = 60_000;
 // patience is how long a node may wait for a leader, in milliseconds, before it is asked for
 // what it has itself. A cluster without a leader is when people want to look.
 const patience = 2500;
-let oldUntil = 0, oldFor = '';
+let oldUntil = 0, oldFor = '', inOutage = false;
 const leaderless = ['no_leader', 'deadline'];
 
 async function send(path, { query, body, signal }) {
+  // Searches and reports may take long. In an outage, a quick read decides whether they can wait for a leader.
+  const slow = body || path.startsWith('usage/');
+  if (slow && inOutage) await checkNode(signal);
   let old = performance.now() < oldUntil;
   const shows = reads.test(path) || (path === 'fit' && body);
   for (;;) {
     const headers = {};
-    if (!body && path !== 'watch' && !path.startsWith('usage/')) headers['Treenode-Timeout'] = String(patience); // searches may take their time
+    if (!slow) headers['Treenode-Timeout'] = String(patience);
     const token = sessionStorage.getItem(kept);
     if (token) headers['X-Auth-Token'] = token;
     if (body) headers['Content-Type'] = 'application/json';
@@ -81,7 +84,7 @@ async function send(path, { query, body, signal }) {
 }
 
 // reads are the paths that show the store, which a node can do from what it has itself.
-const reads = /^(overview|providers|consumers|jobs|limits|usage$|candidates|explain|traits|resource-classes|aggregates)/;
+const reads = /^(overview|providers|consumers|jobs|limits|usage|users|candidates|explain|traits|resource-classes|aggregates)/;
 
 function address(path, query) {
   const url = new URL(path, root);
@@ -91,9 +94,12 @@ function address(path, query) {
   return url;
 }
 
-// tell shows how it is with the node: well (''), 'old' without a leader, 'lost', 'down' for a
-// reason that it gives, or 'back' when it was one of these. The page's frame puts it into words.
-export function tell(how, why = '') { dispatchEvent(new CustomEvent('node', { detail: { how, why } })); }
+// tell shows how it is with the node: well (''), 'old' without a leader, 'lost', or 'down' for a
+// reason that it gives. The page's frame puts it into words.
+export function tell(how, why = '') {
+  inOutage = how !== '';
+  dispatchEvent(new CustomEvent('node', { detail: { how, why } }));
+}
 
 // failed tells of a node that did not do what it was asked.
 export function failed(error) {
@@ -133,8 +139,18 @@ export function login(why) {
   return asking;
 }
 
-// provider is the path of one provider, or of a part of it.
-export const provider = (name, part = '') => `providers/${encodeURIComponent(name)}${part && '/' + part}`;
+// ignore returns an error handler that drops one HTTP status.
+export const ignore = (status) => (error) => { if (error.status !== status) throw error; };
+
+// findProvider reads a provider by its name or UUID.
+export async function findProvider(ref, signal) {
+  // Browsers remove the segments . and .. from a path, even if they are escaped.
+  const request = /^\.\.?$/.test(ref) ? ask('providers', { query: { name: ref }, signal }) : ask('providers/' + encodeURIComponent(ref), { signal });
+  const found = await request.catch(ignore(404));
+  const provider = found?.provider || found?.providers[0];
+  if (!provider) throw new Refused(404, { message: `No provider is called ${ref}, or not any more.` });
+  return { provider, index: found.index };
+}
 
 // follow yields the events of a watch from a cursor on. When the connection is lost, it goes
 // on behind the last event that it had. It throws when the node has not all changes since then
@@ -147,7 +163,7 @@ export async function* follow(query, signal) {
     const heard = () => { clearTimeout(timer); timer = setTimeout(() => hangs.abort(), silence); };
     try {
       const answer = await send('watch', { query: { ...query, after }, signal: AbortSignal.any([signal, hangs.signal]) });
-      tell('back');
+      tell(''); // a watch starts only if there is a leader
       heard();
       for await (const line of lines(answer.body)) {
         heard();
@@ -174,14 +190,14 @@ const unwatched = 30_000; // milliseconds between two looks where no watch tells
 
 // keep has a view look at the store, and look again whenever something has changed. look shows
 // what it found, and returns the index of its answer and what of the store it is about, as the
-// query of a watch.
-export async function keep(look, signal) {
+// query of a watch. After a slow look, keep pauses for slowdown times as long.
+export async function keep(look, signal, { slowdown = share } = {}) {
   for (;;) {
     const began = performance.now();
     try {
-      const { index, about } = await look();
+      const { index, about } = await look(signal);
       const old = performance.now() < oldUntil;
-      await pause(old ? patience : Math.max(calm, share * (performance.now() - began)), signal);
+      await pause(old ? patience : Math.max(calm, slowdown * (performance.now() - began)), signal);
       await seen(signal);
       if (!old) await changed({ ...about, after: index }, signal);
     } catch (error) {
@@ -189,7 +205,24 @@ export async function keep(look, signal) {
       failed(error);
       await pause(calm, signal);
     }
+    await seen(signal);
     signal.throwIfAborted();
+  }
+}
+
+// A Refresher runs keep, and restarts it when the user needs other data at once.
+export class Refresher {
+  #round;
+
+  now() { this.#round?.abort(); }
+
+  async run(look, signal, options) {
+    for (;;) {
+      this.#round = new AbortController();
+      await keep(look, AbortSignal.any([signal, this.#round.signal]), options).catch((error) => {
+        if (signal.aborted || !this.#round.signal.aborted) throw error;
+      });
+    }
   }
 }
 
@@ -202,15 +235,22 @@ export async function every(milliseconds, look, signal) {
       if (signal.aborted || !(error.status >= 500)) throw error;
       failed(error);
     });
+    if (inOutage) took = [0, 0]; // waiting for a leader is no load, and must not delay the recovery
     await pause(Math.min(unwatched, Math.max(milliseconds, share * Math.min(...took))), signal);
     await seen(signal);
     signal.throwIfAborted();
   }
 }
 
+// checkNode makes a small read, which reports the node's state. It is for views whose own requests do not.
+export const checkNode = (signal) => ask('providers', { query: { limit: 1 }, signal }).catch(ignore(403));
+export const keepCheckingNode = (signal) => every(patience, () => checkNode(signal), signal);
+
 // changed returns once something has changed, or may have.
 async function changed(query, signal) {
   const enough = new AbortController();
+  // A hidden tab frees its connection: over HTTP/1.1, all tabs share six.
+  document.addEventListener('visibilitychange', () => enough.abort(), { signal: enough.signal });
   try {
     for await (const event of follow(query, AbortSignal.any([signal, enough.signal]))) {
       if (event.change || event.removed_providers || event.removed_consumers) return;
@@ -226,7 +266,7 @@ async function changed(query, signal) {
 
 // seen returns once somebody looks at the page.
 const seen = (signal) => new Promise((done) => {
-  if (!document.hidden) return done();
+  if (!document.hidden || signal.aborted) return done();
   const look = () => { if (!document.hidden || signal.aborted) { document.removeEventListener('visibilitychange', look); done(); } };
   document.addEventListener('visibilitychange', look);
   signal.addEventListener('abort', look, { once: true });
@@ -246,6 +286,7 @@ async function* lines(body) {
 
 // pause ends early with its view.
 export const pause = (milliseconds, signal) => new Promise((done) => {
+  if (signal.aborted) return done();
   const timer = setTimeout(done, milliseconds);
   signal.addEventListener('abort', () => { clearTimeout(timer); done(); }, { once: true });
 });

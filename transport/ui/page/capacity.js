@@ -1,11 +1,13 @@
 // How full is it, and what is where: all trees as a map, then down to one provider.
 
-import { h, address, amount, natural, number, percent, plural, sum, table, taken, update } from './dom.js';
-import { ask, keep } from './api.js';
+import { h, address, amount, link, natural, number, percent, plural, sum, table, taken, update } from './dom.js';
+import { ask, Refresher } from './api.js';
 import { among, best, waysOf } from './groups.js';
 import { TreeMap } from './treemap.js';
 import { causeOf } from './outage.js';
-import { describe } from './provider.js';
+import { smallTree } from './branches.js';
+import { Outline } from './outline.js';
+import { describe, emptyStore } from './provider.js';
 import { cellsOf, heldBy, holders, isMeasured, nameOf } from './devices.js';
 
 // A list beside the map has this many rows: it is for reading, the map for looking.
@@ -16,27 +18,37 @@ const pictured = 256, roomy = 4000;
 export async function draw(place, parameters, signal) {
   const at = parameters.get('at') || '';
   const about = h('div'), head = h('div'), map = mapOf(signal), missing = h('div'), lists = h('div', { class: 'lists' });
-  place.append(about, head, map.shown, missing, lists);
+  const refresher = new Refresher(), addressOf = (name) => address('capacity', { at: name });
+  const outline = new Outline(addressOf, () => refresher.now());
+  const below = h('section', { hidden: true }, h('h2', {}, 'Below it'), outline.element), claims = h('div');
+  place.append(about, head, map.shown, missing, lists, below, claims);
   const to = (changed) => address('capacity', { ...Object.fromEntries(parameters), ...changed });
-  await keep(async () => {
-    let overview;
-    if (at) {
-      const told = await describe(at, signal);
-      update(about, told.shown);
-      overview = told.overview;
-      if (!overview) {
-        return { index: told.index, about: { below: told.uuid } };
-      }
-    } else {
-      overview = await ask('overview', { query: { open: true }, signal });
-    }
+  await refresher.run(at ? showProvider : showStore, signal);
+
+  async function showStore() {
+    const overview = await ask('overview', { query: { open: true }, signal });
     await show(overview);
-    return { index: overview.index, about: { below: at } };
-  }, signal);
+    return { index: overview.index };
+  }
+
+  // A small subtree is shown as an outline, and a large one as a map.
+  async function showProvider(signal) {
+    const p = await describe(at, addressOf, signal);
+    const outlined = p.descendants > 0 && p.descendants <= smallTree;
+    if (outlined) {
+      await outline.load(p.name, signal);
+      outline.draw();
+    }
+    below.hidden = !outlined;
+    update(about, p.facts);
+    await show(outlined ? { names: [] } : p.overview);
+    update(claims, p.claims, link('trees', { at: p.name }, 'Show in Trees'));
+    return { index: p.index, about: { below: p.uuid } };
+  }
 
   async function show(overview) {
     if (!overview.names.length) {
-      update(head, at ? '' : empty());
+      update(head, at ? '' : emptyStore());
       map.draw([], undefined);
       update(lists);
       return;
@@ -194,9 +206,3 @@ function mapOf(signal) {
     },
   };
 }
-
-const empty = () => h('section', {},
-  h('h1', {}, 'Nothing here yet'),
-  h('p', {}, 'This store has no providers. To add the first:'),
-  h('pre', {}, 'treenode provider create host-1\ntreenode inventory set host-1 VCPU=8 MEMORY_MB=16GiB'),
-  h('p', {}, 'Hosts of OpenStack come by themselves once Nova finds this store as its Placement service.'));

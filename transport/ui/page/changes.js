@@ -1,19 +1,19 @@
 // What changes now, and what was.
 
 import { h, ago, amount, link, number, plural, table, update } from './dom.js';
-import { ask, every, follow, pause, tell } from './api.js';
+import { ask, follow, ignore, keepCheckingNode, pause } from './api.js';
 import { command } from './command.js';
 
 const kept = 200; // changes on the page; older ones go
 const providers = 8; // in one line
 const before = 50; // so many that were are shown before the first that comes
-const leads = 5000; // milliseconds between two looks whether there is a leader
 const together = 200; // milliseconds: changes in quick succession are drawn at once
 
 export async function draw(place, parameters, signal) {
   const target = parameters.get('target');
-  if (target) await past(place, target, signal);
-  else await live(place, signal);
+  if (target) return past(place, target, signal).then(() => keepCheckingNode(signal));
+  // A restarted node may be unable to resume a watch.
+  for (let resume = true; !signal.aborted; resume = false) await live(place, resume, signal).catch(ignore(410));
 }
 
 async function past(place, target, signal) {
@@ -31,7 +31,7 @@ async function past(place, target, signal) {
     h('p', {}, link('changes', {}, 'All changes as they happen')));
 }
 
-async function live(place, signal) {
+async function live(place, resume, signal) {
   let missing = '';
   let records = await ask('audit', { query: { limit: before }, signal }).then((a) => a.records, (error) => {
     if (error.status !== 403 && error.status !== 404) throw error;
@@ -39,11 +39,10 @@ async function live(place, signal) {
     return [];
   });
   const show = () => update(place, h('h1', {}, 'Changes'), h('p', { class: 'hint', role: 'status' }, `New ones appear on top as they happen. ${missing}`),
-    told(records, missing ? 'None since you opened this view.' : 'None so far.'));
+    told(records, 'None so far.'));
   show();
-  leaderless(signal);
   let drawn = true;
-  for await (const event of follow({ after: records[0]?.index }, signal)) {
+  for await (const event of follow({ after: resume ? records[0]?.index : '' }, signal)) {
     if (!event.change) continue;
     records = [event.change, ...records].slice(0, kept);
     if (!drawn) continue;
@@ -51,9 +50,6 @@ async function live(place, signal) {
     pause(together, signal).then(() => { drawn = true; if (!signal.aborted) show(); });
   }
 }
-
-// leaderless tells while there is no leader: then nothing changes, and no watch says why.
-const leaderless = (signal) => every(leads, async () => tell((await ask('cluster', { signal })).leader_id ? '' : 'old'), signal).catch(() => {});
 
 const heads = ['When', 'Who', 'What'];
 

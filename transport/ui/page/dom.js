@@ -37,13 +37,16 @@ function merge(place, wanted) {
   had.slice(wanted.length).forEach((node) => node.remove());
 }
 
-function become(from, to) {
+// become changes an element to match another.
+export function become(from, to) {
   for (const { name } of [...from.attributes]) {
     if (!to.hasAttribute(name) && name !== 'open') from.removeAttribute(name); // who opened details wants them open
   }
   for (const { name, value } of to.attributes) if (from.getAttribute(name) !== value) from.setAttribute(name, value);
   for (const on of ['onclick', 'onchange']) from[on] = to[on];
+  const { value } = to;
   merge(from, [...to.childNodes]);
+  if (from.nodeName === 'SELECT' && from.value !== value) from.value = value; // the user's choice overrides the attribute
 }
 
 const whole = new Intl.NumberFormat('en');

@@ -1,7 +1,7 @@
 // Where does it fit, and if nowhere, why not.
 
 import { h, address, amounts, link, number, plural, table, update } from './dom.js';
-import { ask, every, keep } from './api.js';
+import { ask, every, keep, keepCheckingNode } from './api.js';
 import { command, commands } from './command.js';
 import { complete, matching, providers } from './complete.js';
 import { why } from './why.js';
@@ -21,7 +21,7 @@ export async function draw(place, parameters, signal) {
   const answer = h('section', { class: asks(parameters) ? 'asked' : null, 'aria-live': 'polite' }), others = h('div');
   place.append(h('h1', {}, 'Where does it fit?'), formOf(parameters, names), answer, others);
   await names.flavors();
-  const asked = asks(parameters) && keep(async () => {
+  const asked = !asks(parameters) ? keepCheckingNode(signal) : keep(async () => {
     try {
       const { index, parts } = await answerTo(questionOf(parameters, names.known), signal);
       update(answer, parts);

@@ -1,7 +1,7 @@
 // The page's frame: its address chooses the view, so that what is seen can be shared.
 
 import { h, address, link } from './dom.js';
-import { ask, authMode, failed, login, provider, Refused } from './api.js';
+import { ask, authMode, failed, findProvider, ignore, login, Refused } from './api.js';
 import { complete, providers } from './complete.js';
 import { pageOf } from './cluster.js';
 import { consumerOf } from './projects.js';
@@ -10,6 +10,7 @@ const views = {
   status: () => import('./status.js'),
   jobs: () => import('./jobs.js'),
   usage: () => import('./usage.js'),
+  trees: () => import('./trees.js'),
   capacity: () => import('./capacity.js'),
   find: () => import('./find.js'),
   projects: () => import('./projects.js'),
@@ -20,13 +21,11 @@ const views = {
 
 let ending = new AbortController(); // of the view that is shown
 let last = ''; // what it is about
+let inPlace = null; // { view, handle }, if the view follows its address without being drawn again
 
-// show draws the view of the address. A view gets a place, its parameters and a signal that
-// ends what it has under way.
+// show draws the view of the address. A view gets a place, its parameters, a signal that
+// ends what it has under way, and a function that registers a handler for later parameters.
 async function show() {
-  ending.abort();
-  ending = new AbortController();
-  const { signal } = ending;
   const [name, query] = location.hash.replace(/^#\/?/, '').split('?');
   const view = Object.hasOwn(views, name) ? name : 'status';
   const parameters = new URLSearchParams(query);
@@ -38,6 +37,11 @@ async function show() {
   }
   const subject = ['at', 'in', 'project', 'consumer', 'target', 'name', 'id'].map((key) => parameters.get(key)).find(Boolean);
   document.title = `${subject || view} · treenode`;
+  if (inPlace?.view === view) return inPlace.handle(parameters);
+  inPlace = null;
+  ending.abort();
+  ending = new AbortController();
+  const { signal } = ending;
   const all = document.getElementById('view'), focused = document.activeElement;
   // Another order or class of the same thing leaves the reader where he is.
   if (last === view + subject) {
@@ -54,10 +58,12 @@ async function show() {
   for (;;) {
     try {
       const { draw } = await views[view]();
-      await draw(place, parameters, signal);
+      signal.throwIfAborted();
+      await draw(place, parameters, signal, (handle) => { inPlace = { view, handle }; });
       return;
     } catch (error) {
       if (signal.aborted) return;
+      inPlace = null;
       if (!(error.status >= 500) || error.code === 'busy') {
         place.replaceChildren(trouble(error, subject));
         return;
@@ -94,13 +100,12 @@ function trouble(error, subject) {
 // whoMay says which credentials the default policy accepts.
 const whoMay = () => (authMode() === 'keystone'
   ? ['This needs an administrator or, except for the audit, a reader of the whole system: ', h('code', {}, 'openstack --os-system-scope all token issue -f value -c id')]
-  : 'The role user may see Status, Jobs, Capacity, Find and Projects. The rest needs an administrator.');
+  : 'The role user may see Status, Jobs, Trees, Capacity, Find and Projects. The rest needs an administrator.');
 
 // The line under the head says how it is with the node, while it is not well.
 let since = null, others = [];
 function tellNode({ detail: { how, why } }) {
   const line = document.getElementById('node'), before = line.dataset.how || '';
-  if (how === 'back') how = before === 'lost' || before === 'down' ? '' : before;
   if (how === before && why === (line.dataset.why || '')) return;
   if (how !== before) since = new Date().toLocaleTimeString();
   line.dataset.how = how;
@@ -122,16 +127,16 @@ async function learn() {
 
 // go finds what somebody typed: a provider, or else a consumer.
 const field = document.getElementById('go-name');
-complete(field, { words: providers, otherwise: '; Enter looks for a consumer', chosen: (name) => { field.value = ''; location.hash = address('capacity', { at: name }); } });
+const providerAddress = (at) => address(inPlace?.view === 'trees' ? 'trees' : 'capacity', { at });
+complete(field, { words: providers, otherwise: '; Enter looks for a consumer', chosen: (name) => { field.value = ''; location.hash = providerAddress(name); } });
 document.getElementById('go').addEventListener('submit', async (event) => {
   event.preventDefault();
   const name = field.value.trim();
   if (!name) return;
-  const refused = (error) => { if (error.status !== 404) throw error; };
   try {
-    const found = await ask(provider(name)).catch(refused);
-    if (found) location.hash = address('capacity', { at: found.provider.name });
-    else if (await consumerOf(name).catch(refused)) location.hash = address('projects', { consumer: name });
+    const found = await findProvider(name).catch(ignore(404));
+    if (found) location.hash = providerAddress(found.provider.name);
+    else if (await consumerOf(name).catch(ignore(404))) location.hash = address('projects', { consumer: name });
     else throw new Error(`No provider or consumer is called ${name}.`);
   } catch (error) {
     field.setCustomValidity(error.message);

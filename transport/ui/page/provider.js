@@ -1,56 +1,58 @@
-// One provider: what it has and is, who holds it, and what hangs below it.
+// One provider: what it has and is, and who holds it.
 
-import { h, amount, bar, link, plural, sum, table, taken } from './dom.js';
-import { holders as linksTo } from './devices.js';
-import { ask, provider, Refused } from './api.js';
+import { h, amount, link, plural, sum, table, taken } from './dom.js';
+import { ask, findProvider } from './api.js';
+import { deep, maxHolders, maxListed, readConsumers } from './branches.js';
 import { service } from './outage.js';
 import { holdings } from './projects.js';
 
-// A small tree is shown whole; a large one as a map of what hangs directly below.
-const whole = 60;
-const holders = 200;
+// In a larger subtree, only the provider's own inventories and claims are shown.
+const maxSummed = 500;
 // More traits than that are not read one by one.
 const words = 16;
 
-// describe shows a provider. What hangs below it is told where that is too much to show here.
-export async function describe(name, signal) {
-  const { provider: p, index } = await ask(provider(name), { signal }).catch((error) => {
-    if (error.status !== 404) throw error;
-    throw new Refused(404, { message: `No provider is called ${name}, or not any more.` });
-  });
-  const [above, overview, held] = await Promise.all([
-    ancestors(p, signal),
-    ask('overview', { query: { below: p.uuid, open: true }, signal }),
-    ask('consumers', { query: { below: p.uuid, limit: holders }, signal }).catch((e) => {
-      if (e.status === 403) return null; // who holds it is not for everybody
-      throw e;
-    }),
+// describe reads a provider, and draws it in two parts, facts and claims. addressOf returns an ancestor's address.
+export async function describe(ref, addressOf, signal) {
+  const { provider: p, index } = await findProvider(ref, signal);
+  const [path, overview] = await Promise.all([ancestors(p, signal), ask('overview', { query: { below: p.uuid, open: true }, signal })]);
+  const descendants = sum(overview.sizes) + (overview.places || []).length;
+  const summed = descendants > 0 && descendants <= maxSummed;
+  const [{ providers: below }, held] = await Promise.all([
+    summed ? ask(`providers/${p.uuid}/subtree`, { signal }) : { providers: [p] },
+    summed ? readConsumers('consumers', p.uuid, signal) : readConsumers(`providers/${p.uuid}/allocations`, '', signal),
   ]);
-  const small = sum(overview.sizes) + (overview.places || []).length <= whole;
-  const below = small && overview.sizes.length ? (await ask(provider(p.uuid, 'subtree'), { signal })).providers : [p];
-  const shown = h('article', {},
-    h('p', { class: 'crumbs' }, link('capacity', {}, 'all'), above.map((a) => [' / ', link('capacity', { at: a.name }, a.name)]), ' / ', h('bdi', {}, p.name)),
-    h('h1', {}, h('bdi', {}, p.name), ' ', h('small', {}, h('code', {}, p.uuid))),
+  const crumb = (name) => [h('a', { href: addressOf(name) }, name || 'all'), ' / '];
+  const facts = [
+    h('p', { class: 'crumbs' }, crumb(''), path.length > deep && '… / ', path.slice(-deep).map(crumb), h('bdi', {}, p.name)),
+    h('h1', {}, h('bdi', {}, p.name), ' ', h('small', {}, `generation ${p.generation}`)),
+    h('p', { class: 'hint' }, h('code', {}, p.uuid)),
     p.out_of_service ? service(p) : null,
-    inventories(totals([p])) || (below.length > 1 ? inventories(totals(below), 'With all below it') : null),
+    inventories(totals([p])) || inventories(totals(below), 'With all below it'),
     list('Traits', p.traits),
     list('Aggregates', p.aggregates.map((a) => p.aggregate_names?.[a] || a)),
     list('Devices', Object.entries(p.resources || {}).flatMap(([cls, all]) => all.map((d) => `${cls} ${d.identifier}`))),
-    below.length > 1 ? tree(below, p, held?.consumers || []) : null,
-    held && (small ? claims(held, below) : held.consumers.length ? null : h('p', {}, 'Nobody holds anything of it.')),
+  ];
+  const claims = [
+    held && claimsOn(below, held),
+    descendants > maxSummed && h('p', { class: 'hint' }, 'Choose a provider below it to see the claims there.'),
     p.out_of_service ? null : service(p),
-    h('p', {}, link('changes', { target: p.uuid }, 'What happened to it')));
-  return { shown, overview: small ? null : overview, index, uuid: p.uuid };
+    h('p', {}, link('changes', { target: p.uuid }, 'What happened to it')),
+  ];
+  return { name: p.name, uuid: p.uuid, path, descendants, overview, index, facts, claims };
 }
 
-// ancestors go up one by one: trees are wide, not deep.
+// ancestors returns the names above a provider, from the root down.
 async function ancestors(p, signal) {
-  const above = [];
+  const names = [], listed = new Map();
   while (p.parent) {
-    p = (await ask(provider(p.parent), { signal })).provider;
-    above.unshift(p);
+    if (names.length === deep) {
+      const { providers } = await ask('providers', { query: { in_tree: p.uuid, limit: maxListed }, signal });
+      for (const other of providers) listed.set(other.uuid, other);
+    }
+    p = listed.get(p.parent) || (await findProvider(p.parent, signal)).provider;
+    names.unshift(p.name);
   }
-  return above;
+  return names;
 }
 
 // totals are what some providers have together: a machine may have nothing itself, but in its NUMA
@@ -73,7 +75,7 @@ function inventories(of, caption) {
   if (!all.length) return null;
   const some = (value, usual) => all.some(([, i]) => (i[value] ?? usual) !== usual);
   const reserved = some('reserved', 0), ratio = some('allocation_ratio', 1);
-  return table(['Class', 'Usage', '>Free', '>Of', ...(reserved || ratio ? ['>Total'] : []), ...(reserved ? ['>Reserved'] : []), ...(ratio ? ['>Ratio'] : [])], all.map(([cls, i]) => [
+  return table(['Class', 'Usage', '>Free', '>Capacity', ...(reserved || ratio ? ['>Total'] : []), ...(reserved ? ['>Reserved'] : []), ...(ratio ? ['>Ratio'] : [])], all.map(([cls, i]) => [
     h('strong', {}, cls), taken(cls, i.used, i.capacity), amount(cls, i.free), amount(cls, i.capacity),
     ...(reserved || ratio ? [amount(cls, i.total)] : []),
     ...(reserved ? [i.reserved ? amount(cls, i.reserved) : ''] : []), ...(ratio ? [String(i.allocation_ratio ?? 0)] : []),
@@ -87,24 +89,17 @@ function list(title, all) {
   return h('details', { class: 'words' }, h('summary', {}, h('strong', {}, title), ` ${all.length}`), shown);
 }
 
-// tree draws what hangs below a provider, each with what is free of it and who has the rest.
-function tree(below, top, consumers) {
-  const children = Map.groupBy(below, (p) => p.parent);
-  const claims = consumers.flatMap((c) => c.allocations.map((a) => ({ ...a, consumer: c.uuid, name: c.name })));
-  const holding = Map.groupBy(claims, (a) => a.provider);
-  const branch = (p) => h('li', {},
-    link('capacity', { at: p.name }, p.name), p.out_of_service ? h('small', { class: 'refused' }, ' out of service') : null,
-    h('span', { class: 'has' }, Object.entries(p.inventories).sort().map(([cls, i]) => h('span', {}, bar(cls, i.used, i.capacity), ` ${cls} ${amount(cls, p.out_of_service ? i.used : i.capacity - i.used)} of ${amount(cls, i.capacity)} ${p.out_of_service ? 'taken' : 'free'}`)),
-      holding.has(p.uuid) ? h('span', {}, 'held by ', linksTo(holding.get(p.uuid))) : null),
-    children.get(p.uuid) ? h('ul', {}, children.get(p.uuid).map(branch)) : null);
-  return h('section', {}, h('h2', {}, 'Below it'), h('ul', { class: 'tree' }, children.get(top.uuid).map(branch)));
-}
-
-// claims are what is held of some providers: a consumer may hold more elsewhere.
-function claims(held, of) {
+// claimsOn shows what is held of some providers: a consumer may hold more elsewhere.
+function claimsOn(of, held) {
   const here = new Set(of.map((p) => p.uuid));
   const consumers = held.consumers.map((c) => ({ ...c, allocations: c.allocations.filter((a) => here.has(a.provider)) }));
   if (!consumers.length) return of.some((p) => Object.keys(p.inventories).length) ? h('p', {}, 'Nobody holds anything of it.') : null;
-  return h('section', {}, h('h2', {}, 'Who holds it', ' ', h('small', {}, held.next ? `the first ${plural(holders, 'consumer')}` : plural(consumers.length, 'consumer'))),
+  return h('section', {}, h('h2', {}, 'Who holds it', ' ', h('small', {}, held.next ? `the first ${plural(maxHolders, 'consumer')}` : plural(consumers.length, 'consumer'))),
     holdings(consumers, true));
 }
+
+export const emptyStore = () => h('section', {},
+  h('h1', {}, 'Nothing here yet'),
+  h('p', {}, 'This store has no providers. To add the first:'),
+  h('pre', {}, 'treenode provider create host-1\ntreenode inventory set host-1 VCPU=8 MEMORY_MB=16GiB'),
+  h('p', {}, 'Hosts of OpenStack come by themselves once Nova finds this store as its Placement service.'));

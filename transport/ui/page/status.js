@@ -27,9 +27,9 @@ export async function draw(place, parameters, signal) {
       if (!query.host || ![400, 404].includes(error.status)) throw error;
       return { hosts: [], pools: [], queue: { claims: [] }, summary: { hosts: 0, models: [] } }; // no such host
     });
-    tell('back');
-    // The start page of a cloud without GPUs is the map.
-    if (!location.hash && !status.hosts.length) return location.replace(address('capacity'));
+    tell(status.stale ? 'old' : '');
+    // A store without GPUs starts on Trees.
+    if (!location.hash && !status.hosts.length) return location.replace(address('trees'));
     if (!shown) {
       shown = true;
       place.append(h('div', { class: 'top' }, head, filters, hostField), models, hosts, waiting, panels);

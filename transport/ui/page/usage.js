@@ -1,7 +1,7 @@
 // How busy the GPUs were, and how long jobs waited: the content of "treenode usage --report".
 
 import { h, address, clusterNow, duration, number, plural, table, update } from './dom.js';
-import { ask } from './api.js';
+import { ask, checkNode, keepCheckingNode } from './api.js';
 import { coverage, hoursText } from './hours.js';
 
 const periods = [['30', '30 days'], ['90', '90 days'], ['365', '1 year']];
@@ -33,6 +33,7 @@ async function load(days, signal) {
 
 export async function draw(place, parameters, signal) {
   const days = periods.some(([n]) => n === parameters.get('days')) ? parameters.get('days') : '90';
+  await checkNode(signal); // the report has no timeout, and would wait for a leader
   let report;
   try {
     report = await load(days, signal);
@@ -56,6 +57,7 @@ export async function draw(place, parameters, signal) {
     h('p', { class: 'hint' }, notes(report)));
   // The security policy forbids the attribute "style", but not this.
   for (const bar of place.querySelectorAll('[data-height]')) bar.style.height = bar.dataset.height + '%';
+  await keepCheckingNode(signal);
 }
 
 // chart draws the shares above the waits, on one axis of time. The darker bar is a part of the lighter one.

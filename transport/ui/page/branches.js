@@ -1,0 +1,65 @@
+// Reads the parts of trees that an outline shows.
+//
+// A branch is a provider with sums over its subtree: { name, size, out, usage, children }. size counts providers, out
+// counts those out of service, and usage maps classes to { used, capacity }. The branch named '' is the whole store.
+
+import { sum } from './dom.js';
+import { ask, ignore } from './api.js';
+
+// A subtree of this size is read in one request, with its holders.
+export const smallTree = 60;
+// From this depth on, one long list is faster than a request for each level.
+export const deep = 8, maxListed = 5000;
+export const maxHolders = 200;
+
+// readChildren sets branch.children, in order of creation, and returns the log index of its first read.
+export async function readChildren(branch, depth, signal) {
+  if (branch.size <= (depth < deep ? smallTree : maxListed)) return readSubtree(branch, signal);
+  const overview = await ask('overview', { query: { below: branch.name }, signal });
+  branch.size ??= sum(overview.sizes);
+  if (branch.size <= smallTree) return readSubtree(branch, signal);
+  branch.omitted = overview.omitted;
+  branch.children = overview.names.map((name, i) => ({ name, size: overview.sizes[i], out: 0, usage: {} }));
+  for (const { class: cls, used, capacity } of overview.classes) {
+    branch.children.forEach((child, i) => add(child.usage, cls, { used: used[i], capacity: capacity[i] }));
+  }
+  for (const { at, providers } of overview.outages || []) branch.children[at].out = providers;
+  return overview.index;
+}
+
+async function readSubtree(top, signal) {
+  const { providers, index } = await ask('providers', { query: { below: top.name, limit: maxListed }, signal });
+  const claimed = providers.some((p) => Object.values(p.inventories).some((i) => i.used));
+  const held = claimed && await readConsumers('consumers', top.name, signal);
+  const claims = (held?.consumers || []).flatMap((c) => c.allocations.map((a) => ({ ...c, consumer: c.uuid, provider: a.provider })));
+  // A partial list would give wrong counts of holders.
+  const holders = Map.groupBy(held?.next ? [] : claims, (c) => c.provider);
+  const byParent = Map.groupBy(providers, (p) => p.parent);
+  const childrenOf = (uuid) => (byParent.get(uuid) || []).map((p) => {
+    const children = childrenOf(p.uuid);
+    return {
+      name: p.name, generation: p.generation, holders: holders.get(p.uuid), children,
+      size: 1 + sum(children.map((c) => c.size)),
+      out: (p.out_of_service ? 1 : 0) + sum(children.map((c) => c.out)),
+      usage: sumUsage([p.inventories, ...children.map((c) => c.usage)]),
+    };
+  });
+  top.children = childrenOf(providers.find((p) => p.name === top.name)?.uuid);
+  return index;
+}
+
+// readConsumers returns nothing if the user may not see claims.
+export const readConsumers = (path, below, signal) => ask(path, { query: { below, limit: maxHolders }, signal }).catch(ignore(403));
+
+export function sumUsage(parts) {
+  const usage = {};
+  for (const part of parts) for (const cls in part) add(usage, cls, part[cls]);
+  return usage;
+}
+
+function add(usage, cls, { used, capacity }) {
+  if (!used && !capacity) return;
+  usage[cls] ??= { used: 0, capacity: 0 };
+  usage[cls].used += used;
+  usage[cls].capacity += capacity;
+}

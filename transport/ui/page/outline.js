@@ -1,0 +1,242 @@
+// An outline of providers that follows WAI-ARIA's tree pattern. Rows are siblings in the DOM, because browsers limit
+// the nesting of elements. Each provider keeps its element, which preserves the focus and the scroll position.
+
+import { h, amount, bar, become, natural, number, percent } from './dom.js';
+import { ignore } from './api.js';
+import { readChildren, smallTree, sumUsage } from './branches.js';
+import { holders } from './devices.js';
+
+const pageSize = 100, maxBars = 3, maxIndent = 10, longName = 24;
+// Longer lists stay in order of creation, because comparing names is slow.
+const maxSortedByName = 5000;
+const maxCounted = 16; // larger capacities get a percentage
+const markMillis = 2000, typingMillis = 700;
+const mainClasses = ['PGPU', 'VGPU', 'VCPU', 'PCPU', 'MEMORY_MB', 'DISK_GB'];
+
+export class Outline {
+  element = h('div', { class: 'outline', role: 'tree', 'aria-label': 'Providers', onkeydown: (event) => this.#press(event) });
+  chosen = '';
+  fullest = ''; // the class to sort by, if any
+  classes = []; // the main ones first
+  #rows = new Map(); // by key, from top to bottom
+  #limits = new Map(); // how many children a parent shows
+  #focused = '';
+  #typed = { text: '', at: 0 };
+
+  // addressOf returns the address that chooses a provider. refresh must cause a call of load. open maps names to
+  // whether their rows are open.
+  constructor(addressOf, refresh, open = new Map()) {
+    Object.assign(this, { addressOf, refresh, open });
+  }
+
+  // load reads the open branches below a provider, and returns the log index to watch from.
+  async load(name, signal) {
+    const top = { name };
+    const index = await readChildren(top, 0, signal);
+    const descend = async (branch, before, depth) => {
+      if (!branch.children) await readChildren(branch, depth, signal).catch(ignore(404)); // it was just removed
+      branch.children ??= [];
+      this.#followRenames(before?.children || [], branch.children);
+      for (const child of top.size <= smallTree ? branch.children : []) {
+        if (child.size > 1 && !this.open.has(child.name)) this.open.set(child.name, true);
+      }
+      await Promise.all(branch.children.filter((c) => this.#isOpen(c)).map((c) => descend(c, this.#rows.get(c.name)?.branch, depth + 1)));
+    };
+    await descend(top, this.top, 0);
+    signal.throwIfAborted();
+    this.top = top;
+    const usage = sumUsage(top.children.map((c) => c.usage));
+    this.classes = [...new Set([...mainClasses.filter((cls) => usage[cls]), ...Object.keys(usage).sort()])];
+    return index;
+  }
+
+  // An overview has no UUIDs, so a new name in the position of a vanished one counts as a rename.
+  #followRenames(before, after) {
+    const has = (list, name) => list.some((b) => b.name === name);
+    before.slice(0, after.length).forEach(({ name }, i) => {
+      const newName = after[i].name;
+      if (name === newName || !this.#rows.has(name) || has(after, name) || has(before, newName)) return;
+      if (this.open.has(name)) this.open.set(newName, this.open.get(name));
+      if (this.#focused === name) this.#focused = newName;
+    });
+  }
+
+  #isOpen(branch) { return branch.size > 1 && this.open.get(branch.name) === true; }
+
+  // addRows lists what is visible below a branch.
+  #addRows(rows, parent, level) {
+    const children = sorted(parent.children || [], this.fullest);
+    const limit = this.#limits.get(parent.name) || pageSize;
+    // The user's rows stay visible beyond the limit.
+    const isVisible = (b, i) => i < limit || this.#isOpen(b) || b.name === this.chosen || b.name === this.#focused;
+    const hidden = children.length - children.filter(isVisible).length;
+    children.forEach((branch, i) => {
+      const moreKey = i === limit && hidden && '\0' + parent.name;
+      if (moreKey) rows.set(moreKey, { key: moreKey, parent, level, limit, hidden, next: branch.name });
+      // After a move between two reads, both parents list the provider.
+      if (!isVisible(branch, i) || rows.has(branch.name)) return;
+      rows.set(branch.name, { key: branch.name, parent, level, branch, position: i + 1 });
+      if (this.#isOpen(branch)) this.#addRows(rows, branch, level + 1);
+    });
+  }
+
+  draw() {
+    const before = this.#rows, rows = new Map();
+    const hadFocus = this.element.contains(document.activeElement);
+    this.#addRows(rows, this.top, 1);
+    this.#rows = rows;
+    while (this.#focused && !rows.has(this.#focused)) this.#focused = before.get(this.#focused)?.parent.name;
+    this.#focused ||= rows.keys().next().value;
+    for (const [key, row] of before) if (!rows.has(key)) row.element.remove();
+
+    const columns = [...new Set([this.fullest, ...this.classes])].filter((cls) => this.classes.includes(cls));
+    let next = this.element.firstChild;
+    for (const row of rows.values()) {
+      const element = this.#render(row, columns);
+      row.element = before.get(row.key)?.element || element;
+      if (row.element !== element) become(row.element, element);
+      if (row.element === next) next = next.nextSibling;
+      else this.element.insertBefore(row.element, next);
+      row.element.style.setProperty('--indent', Math.min(row.level - 1, maxIndent));
+      if (row.branch && hasChanged(row, before)) row.element.animate({ backgroundColor: 'var(--changed)', offset: 0 }, markMillis);
+    }
+    if (hadFocus) rows.get(this.#focused)?.element.focus({ preventScroll: true });
+  }
+
+  #render(row, columns) {
+    const { key, branch, parent, level, hidden } = row;
+    const common = {
+      role: 'treeitem', 'aria-level': level, tabindex: key === this.#focused ? 0 : -1,
+      onfocus: () => this.#setTabStop(key), onclick: (event) => this.#click(row, event),
+    };
+    if (!branch) return h('div', { ...common, class: 'more' }, `Show ${Math.min(hidden, pageSize)} more`, hidden > pageSize && ` of ${number(hidden)}`);
+    const open = this.#isOpen(branch);
+    const element = h('div', {
+      ...common, 'aria-posinset': row.position, 'aria-setsize': parent.children.length, 'aria-selected': String(key === this.chosen),
+      'aria-expanded': branch.size > 1 && String(open), 'aria-busy': open && !branch.children && 'true',
+    },
+    h('span', { class: 'toggle' }),
+    h('span', { class: 'label' }, h('a', { href: this.addressOf(key), title: key }, shortName(row)), notes(row, open)),
+    h('span', { class: 'bars' }, bars(branch.usage, columns)));
+    for (const a of element.querySelectorAll('a')) a.tabIndex = -1;
+    return element;
+  }
+
+  // reveal scrolls to a row, and makes it the one that Tab reaches.
+  reveal(key) {
+    this.#rows.get(key)?.element.scrollIntoView({ block: 'nearest' });
+    if (this.#rows.has(key)) this.#setTabStop(key);
+  }
+
+  focus(key = this.#focused) {
+    this.reveal(key);
+    this.#rows.get(key)?.element.focus({ preventScroll: true });
+  }
+
+  #setTabStop(key) {
+    this.#rows.get(this.#focused)?.element.setAttribute('tabindex', -1);
+    this.#rows.get(key).element.tabIndex = 0;
+    this.#focused = key;
+  }
+
+  #setOpen(branch, open) {
+    if (branch.size === 1 || this.#isOpen(branch) === open) return;
+    this.open.set(branch.name, open);
+    this.draw();
+    if (open) this.refresh();
+  }
+
+  #activate({ key, branch, parent, limit, next }) {
+    if (branch) {
+      this.#setOpen(branch, true);
+      location.hash = this.addressOf(key);
+      return;
+    }
+    this.#limits.set(parent.name, limit + pageSize);
+    this.#focused = next;
+    this.draw();
+  }
+
+  #click(row, event) {
+    // Links to holders, and links opened in a new tab, are left to the browser.
+    if (event.target.closest('small a') || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    row.element.focus({ preventScroll: true });
+    if (event.target.matches('[aria-expanded] > .toggle')) this.#setOpen(row.branch, !this.#isOpen(row.branch));
+    else this.#activate(row);
+  }
+
+  #press(event) {
+    const row = this.#rows.get(this.#focused);
+    if (!row || event.altKey || event.ctrlKey || event.metaKey) return;
+    const rows = [...this.#rows.values()], at = rows.indexOf(row);
+    const open = row.branch && this.#isOpen(row.branch);
+    const go = (to) => to && this.focus(to.key);
+    switch (event.key) {
+      case 'ArrowDown': go(rows[at + 1]); break;
+      case 'ArrowUp': go(rows[at - 1]); break;
+      case 'Home': go(rows[0]); break;
+      case 'End': go(rows.at(-1)); break;
+      case 'Enter': case ' ': this.#activate(row); break;
+      case 'ArrowRight':
+        if (rows[at + 1]?.level > row.level) go(rows[at + 1]);
+        else if (row.branch) this.#setOpen(row.branch, true);
+        break;
+      case 'ArrowLeft':
+        if (open) this.#setOpen(row.branch, false);
+        else go(this.#rows.get(row.parent.name));
+        break;
+      default:
+        if (event.key.length > 1 || event.key === '/') return;
+        go(this.#typeAhead(event, rows, at));
+    }
+    event.preventDefault();
+  }
+
+  // typeAhead returns the next row whose name begins with the letters just typed.
+  #typeAhead({ key, timeStamp }, rows, at) {
+    const continues = timeStamp - this.#typed.at < typingMillis;
+    const text = (continues ? this.#typed.text : '') + key.toLowerCase();
+    this.#typed = { text, at: timeStamp };
+    return [...rows.slice(continues ? at : at + 1), ...rows].find((row) => row.key.toLowerCase().startsWith(text));
+  }
+}
+
+function sorted(branches, cls) {
+  const byName = branches.length > maxSortedByName ? branches : branches.toSorted((a, b) => natural.compare(a.name, b.name));
+  const share = ({ usage }) => (usage[cls] ? usage[cls].used / usage[cls].capacity : -1);
+  return cls ? byName.toSorted((a, b) => share(b) - share(a)) : byName;
+}
+
+// hasChanged reports whether the store has changed or added a row. A row that the user has uncovered is not new.
+function hasChanged(row, before) {
+  const state = ({ parent, branch: b }) => JSON.stringify([parent.name, b.size, b.out, b.usage, b.generation]);
+  if (before.has(row.key)) return state(row) !== state(before.get(row.key));
+  const parent = row.level === 1 ? before.values().next().value?.parent : before.get(row.parent.name)?.branch;
+  return parent?.size === 1 || parent?.children?.every((b) => b.name !== row.key);
+}
+
+// shortName leaves the parent's name out of a long name that begins with it.
+function shortName({ key, parent }) {
+  return key.length > longName && parent.name && key.startsWith(parent.name) ? '…' + key.slice(parent.name.length) : key;
+}
+
+const notes = ({ branch: b, level }, open) => [
+  level > maxIndent && h('small', {}, ` level ${number(level)}`),
+  b.size > 1 && !open && h('small', {}, ` ${number(b.size - 1)} below`),
+  b.omitted && h('small', {}, ` ${number(b.omitted)} not listed`),
+  b.out > 0 && h('small', { class: 'refused' }, b.out < b.size && ` ${number(b.out)}`, ' out of service'),
+  b.holders && h('small', {}, ' held by ', holders(b.holders)),
+];
+
+// bars keeps each main class in its column. A row's other classes fill the columns that it leaves empty.
+function bars(usage, columns) {
+  const others = columns.slice(maxBars).filter((cls) => usage[cls]);
+  return columns.slice(0, maxBars).map((column) => {
+    const cls = usage[column] ? column : others.shift();
+    if (!cls) return h('span');
+    const { used, capacity } = usage[cls], total = ` of ${amount(cls, capacity)}`;
+    const share = capacity <= maxCounted ? [used, total] : [percent(used, capacity), h('span', { class: 'total' }, total)];
+    return h('span', {}, h('small', { title: cls }, cls.replace(/^CUSTOM_|_[MG]B$/g, '')), h('span', {}, share), bar(cls, used, capacity));
+  });
+}
