@@ -188,6 +188,24 @@ func TestLateDuplicateMakesNoClaim(t *testing.T) {
 	}
 }
 
+// A late duplicate spends its whole wait at a node without a leader. The next leader must not take it for
+// a client's last request, which it would execute at once.
+func TestDuplicateThatOutlastsItsWaitMakesNoClaim(t *testing.T) {
+	withMachine(t, 1, func(s *scenario) {
+		release := s.claimGPUs(1)
+		old, _ := s.leaderAndFollower()
+		id, claim := newID(), gpus(1)
+		claim.Question.Below, claim.WaitSeconds = "m0", 2 // the node needs a leader to look up the name
+		s.ticket(old, id, claim)
+		s.changeLeader()
+		release()
+		s.network.SetPartitions(s.addresses(), func(from, to string) bool { return from == old.addr() || to == old.addr() })
+		time.AfterFunc(3*time.Second, func() { s.network.SetPartitions(nil, nil) })
+		s.ticket(old, id, claim)
+		s.wantClaims(0)
+	})
+}
+
 func TestClientThatKeepsItsRequestID(t *testing.T) {
 	withMachine(t, 1, func(s *scenario) {
 		time.AfterFunc(20*time.Second, s.claimGPUs(1))
