@@ -23,8 +23,11 @@ func (authenticatingLayer) NamesPeers() bool { return true }
 
 func (l authenticatingLayer) Accept() (net.Conn, error) {
 	conn, err := l.StreamLayer.Accept()
-	if err != nil || conn.RemoteAddr().String() == "anonymous:1" {
-		return conn, err
+	if err != nil {
+		return nil, err
+	}
+	if conn.RemoteAddr().String() == "anonymous:1" {
+		return struct{ net.Conn }{conn}, nil // not a peer.NamedStream
 	}
 	return authenticatedConn{conn}, nil
 }
