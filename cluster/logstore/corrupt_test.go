@@ -582,3 +582,20 @@ func TestCorruptPageIsDetected(t *testing.T) {
 		wantError[*CorruptError](t, name, inspectFile(bytes.NewReader(bad), path, boltBuckets))
 	}
 }
+
+// The library reads the tree of the newer meta page, and writes the two in turn.
+func TestNewerMetaPageIsInspected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		mustClose(t, mustOpen(t, path, Options{}))
+		for range 2 {
+			var want uint64
+			editBolt(t, path, func(logs, _ *bbolt.Bucket) error { want = uint64(logs.Tx().ID()); return nil })
+			content, err := os.ReadFile(path)
+			must(t, err)
+			if got, err := inspectMetas(bytes.NewReader(content), path); got.transaction != want || err != nil {
+				t.Errorf("got transaction %d and the error %v, want transaction %d", got.transaction, err, want)
+			}
+		}
+	})
+}

@@ -251,7 +251,7 @@ func testOrder(t *testing.T, engine Engine) {
 		}
 		wantRange(t, s, 5, 14)
 	}
-	for _, nothing := range [][2]uint64{{1, 4}, {15, 99}, {9, 8}} {
+	for _, nothing := range [][2]uint64{{1, 2}, {1, 4}, {15, 99}, {20, 99}, {9, 8}} {
 		if err := s.DeleteRange(nothing[0], nothing[1]); err != nil {
 			t.Error(err)
 		}
@@ -445,5 +445,12 @@ func TestOptionsAreChecked(t *testing.T) {
 		if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("after Open(%+v), Stat() error = %v, want no file", opts, err)
 		}
+	}
+}
+
+// With another checksum, every existing directory would look corrupt.
+func TestStableValueEncoding(t *testing.T) {
+	if got, want := fmt.Sprintf("%x", sealValue([]byte("vote"), []byte("me"))), "0115e1c2606d65"; got != want {
+		t.Errorf("sealValue() = %s, want %s", got, want)
 	}
 }

@@ -198,3 +198,17 @@ func TestFailureToOpenSegmentIsNoCorruption(t *testing.T) {
 		wantError[*OpenError](t, "opening the log", err)
 	})
 }
+
+func TestCorruptSegmentHeaderIsCorruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, w := threeBatches(t)
+		dir := crashImage(t, w)
+		segment := segmentsOf(t, dir)[0]
+		content, err := os.ReadFile(segment)
+		must(t, err)
+		content[0]++
+		must(t, os.WriteFile(segment, content, fileMode))
+		_, err = reopen(dir)
+		wantError[*CorruptError](t, "opening the log", err)
+	})
+}

@@ -66,3 +66,36 @@ func TestTornEndOfSegment(t *testing.T) {
 		}
 	})
 }
+
+// The library deletes a sealed segment whose last index is listed too low.
+func TestCompactionAfterInterruptedRotation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, w := threeBatches(t)
+		dir, segment := crashImage(t, w), segmentsOf(t, w.path)[0]
+		mustStore(t, s, &raft.Log{Index: 7, Data: make([]byte, testSegmentBytes)})
+		full, err := os.ReadFile(segment)
+		must(t, err)
+		must(t, os.WriteFile(segmentsOf(t, dir)[0], full, fileMode))
+		s, err = openSmallWAL(dir, Options{})
+		must(t, err)
+		defer s.Close()
+		must(t, s.DeleteRange(1, 2))
+		wantEntries(t, s, makeLogs(3, 4))
+	})
+}
+
+// Its remains could later be taken for entries of the log.
+func TestTornFirstBatchIsErased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, w := threeBatches(t)
+		dir := crashImage(t, w)
+		must(t, os.Remove(filepath.Join(dir, endFile)))
+		eraseFrom(t, dir, 2)
+		if last, err := reopen(dir); last != 0 || err != nil {
+			t.Errorf("got the last index %d and the error %v, want an empty log", last, err)
+		}
+		if onDisk(t, dir, "entry 1") {
+			t.Error("the first entry of the batch is still on disk, want it erased")
+		}
+	})
+}
