@@ -18,3 +18,19 @@ func TestFoundReportsOnlyOtherAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestFoundAddressLastsUntilConfigurationChanges(t *testing.T) {
+	r := &Replica{}
+	r.Found(raft.Server{ID: "a", Address: "old:1"}, "found:1")
+	r.Found(raft.Server{ID: "b", Address: "old:2"}, "found:2")
+	for s, want := range map[raft.Server]raft.ServerAddress{
+		{ID: "a", Address: "old:1"}: "found:1",
+		{ID: "b", Address: "old:2"}: "found:2",
+		{ID: "b", Address: "new:2"}: "new:2",
+		{ID: "c", Address: "old:1"}: "old:1",
+	} {
+		if got := r.Place(s); got != want {
+			t.Errorf("Place(%v) = %s, want %s", s, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/errs"
 )
 
@@ -95,6 +96,18 @@ func TestConfigurationIndexSurvivesCompaction(t *testing.T) {
 				t.Errorf("ConfigurationIndex() from the %s = %d, %v; want %d", source, got, err, want)
 			}
 			must(t, leader.Snapshot())
+		}
+	})
+}
+
+// It would otherwise ask to join again at its next start.
+func TestRemovalEndsJoining(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		b := leader.addNonvoter("b")
+		must(t, b.owner.Change(func(id *datadir.Identity) error { id.Joining = true; return nil }))
+		b.Stop(ErrRemoved)
+		if got, err := datadir.Read(b.options.DataDir, "b"); got.Joining || err != nil {
+			t.Errorf("got the identity %+v and the error %v, want one that is not joining", got, err)
 		}
 	})
 }

@@ -33,6 +33,10 @@ func TestOnlyVoterDefersNoWrite(t *testing.T) {
 		if leader.leadsOtherVoters() {
 			t.Error("leadsOtherVoters() = true, want false")
 		}
+		leader.addVoter("c")
+		if !leader.leadsOtherVoters() {
+			t.Error("leadsOtherVoters() with a second voter = false, want true")
+		}
 	})
 }
 

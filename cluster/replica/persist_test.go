@@ -82,3 +82,25 @@ func TestSnapshotHasStateOfItsCapture(t *testing.T) {
 		}
 	})
 }
+
+// A log that only grew would fill the disk.
+func TestLogIsCompactedByEntriesAndBytes(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		leader.write()
+		leader.logged.Add(snapshotThresholdBytes)
+		wantSnapshot := func(limit string) {
+			t.Helper()
+			time.Sleep(3 * time.Second)
+			if got, want := leader.NewestSnapshot().Index, leader.LastIndex(); got != want {
+				t.Errorf("beyond the limit of %s: got a snapshot of index %d, want %d", limit, got, want)
+			}
+		}
+		wantSnapshot("bytes")
+		leader.awaitTerm()
+		leader.options.SnapshotThreshold = 1
+		leader.restart()
+		leader.awaitTerm()
+		leader.write()
+		wantSnapshot("entries")
+	})
+}

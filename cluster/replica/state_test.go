@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
+	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +31,7 @@ func TestReaderWaitsForItsIndex(t *testing.T) {
 			}
 		}
 		must(t, errors.Join(<-done, <-done))
+		leader.awaitIndex(want) // an index that is applied needs no further entry
 	})
 }
 
@@ -188,5 +191,24 @@ func TestConfirmedLeaderAnnouncesOnlyCommittedEntries(t *testing.T) {
 		if got := leader.CommitIndex(); got != want {
 			t.Errorf("CommitIndex() = %d, want %d", got, want)
 		}
+	})
+}
+
+func TestNewServerRemembersNothing(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		got := witness.Claim{Term: 3, LastTerm: 3, LastIndex: 9}
+		must(t, startServer(t, leader.network, "b").Remembers(&got))
+		if got != (witness.Claim{}) {
+			t.Errorf("got %+v, want no term and no entry", got)
+		}
+	})
+}
+
+// The node could never catch up, because the leader would send the same snapshot again.
+func TestUnloadableSnapshotStopsNode(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		err := fsmAdapter{leader.Replica}.Restore(io.NopCloser(strings.NewReader("no snapshot of any version")))
+		wantCode(t, "Restore()", err, errs.Internal)
+		wantCode(t, "Failure()", leader.Failure(), errs.Internal)
 	})
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,12 +14,14 @@ import (
 
 func TestHandToAnyChoosesVoterWithLongestLog(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
-		leader.addNonvoter("d")
-		behind, ahead := leader.addVoter("b"), leader.addVoter("c")
+		nonVoter := leader.addNonvoter("d")
+		ahead, behind := leader.addVoter("b"), leader.addVoter("c")
 		behind.isolate()
 		ahead.awaitIndex(leader.write())
 		servers, err := leader.Servers()
 		must(t, err)
+		nonVoter.awaitIndex(leader.LastIndex())
+		wantCode(t, "HandToAny() without another voter", leader.HandToAny(t.Context(), servers[:2]), errs.Busy)
 		must(t, leader.HandToAny(t.Context(), servers))
 		ahead.awaitTerm()
 	})
@@ -58,5 +61,16 @@ func TestHungTransferStopsNode(t *testing.T) {
 				t.Errorf("a caller that waits %v: got the error %v and the failure %v, want an error and %v", timeout, err, got, errTransferHangs)
 			}
 		})
+	}
+}
+
+func TestFailedTransfersLastForTheirTerm(t *testing.T) {
+	var failed failedTransfers
+	failed.record(1, "a", 5)
+	failed.record(2, "b", 6)
+	failed.record(2, "c", 7)
+	got := []uint64{failed.requiredIndex(2, "a"), failed.requiredIndex(2, "b"), failed.requiredIndex(2, "c"), failed.requiredIndex(3, "c")}
+	if want := []uint64{0, 6, 7, 0}; !slices.Equal(got, want) {
+		t.Errorf("got the required indexes %v, want %v", got, want)
 	}
 }
