@@ -118,6 +118,27 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 2900m
         exp_samples: []
+  - name: TreenodeBackupOld ignores a few manual backups and restarts beside automatic backups
+    interval: 10m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x300'}
+      - {series: 'treenode_backup_newest_archive_timestamp_seconds{job="treenode", instance="n1"}', values: '0+600x300'}
+      - {series: 'treenode_backup_last_success_timestamp_seconds{job="treenode", instance="n1"}', values: '0 600 0 1800 0 3000x300'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3000m
+        exp_samples: []
+  - name: TreenodeBackupOld fires if a scheduled job stops beside automatic backups
+    interval: 10m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x300'}
+      - {series: 'treenode_backup_newest_archive_timestamp_seconds{job="treenode", instance="n1"}', values: '0+600x300'}
+      - {series: 'treenode_backup_last_success_timestamp_seconds{job="treenode", instance="n1"}', values: '0+600x4 3000x300'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3000m
+        exp_samples:
+          - {labels: '{alertname="TreenodeBackupOld"}', value: 1}
   - name: TreenodeBackupOld stays quiet
     interval: 10m
     input_series:

@@ -632,6 +632,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_inventory_used{job="treenode", instance="n1", resource_class="PGPU"}', values: '8x60'}
+      - {series: 'treenode_inventory_capacity{job="treenode", instance="n1", resource_class="PGPU"}', values: '8x60'}
       - {series: 'treenode_inventory_used{job="treenode", instance="n1", resource_class="CUSTOM_LOCK"}', values: '1x60'}
       - {series: 'treenode_inventory_capacity{job="treenode", instance="n1", resource_class="CUSTOM_LOCK"}', values: '1x60'}
       - {series: 'treenode_inventory_used{job="treenode", instance="n1", resource_class="VCPU"}', values: '85x60'}
