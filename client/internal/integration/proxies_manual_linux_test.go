@@ -91,6 +91,7 @@ func failedReads(t *testing.T, web *http.Client, url string) int32 {
 
 func TestManualBalancers(t *testing.T) {
 	skipWithoutProxies(t)
+	t.Run("nginx repeats a renewal", testRepeatedRenewal)
 	for _, c := range []struct {
 		balancer, fault string
 		failsAtFirst    bool // until the balancer's checks have noticed the fault
@@ -136,5 +137,26 @@ func TestManualBalancers(t *testing.T) {
 			}
 			createAndRead(t, connect(t, []string{url}, client.WithTLS(secure)), "after", 10)
 		})
+	}
+}
+
+// nginx keeps using a node that hangs or is cut off. A job stops if three renewals in a row fail there.
+func testRepeatedRenewal(t *testing.T) {
+	hanging := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
+	cutOff := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	healthy := api.New(storetest.New(), api.Config{})
+	nodes := []*httptest.Server{startBackend(t, hanging), startBackend(t, cutOff), startBackend(t, healthy)}
+	certified := startHTTP2(t, nil)
+	url := startProxy(t, "nginx", manualExample(t, "nginx", nodes), certified)
+	web := &http.Client{Transport: &http.Transport{TLSClientConfig: trusting(certified, "http/1.1")}}
+
+	body := strings.NewReader(`{"consumers": ["7c9e6679-7425-40de-944b-e07fc1f90ae7"]}`)
+	request := must(http.NewRequestWithContext(within(t, time.Minute), http.MethodPost, url+"/v1/holds/renew", body))(t)
+	request.Header.Set("Content-Type", "application/json")
+	resp, err := web.Do(request)
+	ok(t, err)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("got the status %d, want 200 from the healthy node", resp.StatusCode)
 	}
 }
