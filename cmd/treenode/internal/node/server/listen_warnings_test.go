@@ -30,6 +30,23 @@ func TestWarnOfLoopback(t *testing.T) {
 	}
 }
 
+func TestPeerPortWarnsOfUnreachableAdvertise(t *testing.T) {
+	for advertised, want := range map[string]bool{"n1.example:8779": true, "192.0.2.1:8779": true, "localhost:8779": false, "": false} {
+		var log strings.Builder
+		c := Config{PeerListen: "127.0.0.1:0", Advertise: advertised, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
+		network, err := newPeerPort(c, nil).listen()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := network.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(log.String(), "loopback"); got != want {
+			t.Errorf("--advertise %q: got the log %q, want a warning: %v", advertised, &log, want)
+		}
+	}
+}
+
 func TestBothPortsWarnOfLoopback(t *testing.T) {
 	slowtest.Skip(t)
 	c := startSecure(t, 1, func(c *Config) {
