@@ -45,6 +45,8 @@ func TestCountedStatusOfAbandonedClaims(t *testing.T) {
 	}{
 		{"the caller stops waiting", "5000", 60, false, "499"},
 		{"the caller has no time left", "2", 60, false, "499"},
+		{"the caller has little time left", "300", 60, false, "499"},
+		{"the caller has little time left in an outage", "300", 60, true, "50"},
 		{"the leader is silent", "5000", 60, true, "50"},
 		{"the queue misses the deadline", "2000", 60, false, "50"},
 		{"the caller did not ask to wait", "5000", 0, false, "50"},
