@@ -120,6 +120,35 @@ func TestFailuresHaveWords(t *testing.T) {
 	checkGoFiles(t, isTest, wordlessFailure)
 }
 
+// joinedCheck is the rule that a check in a test has at most three conditions.
+func joinedCheck(n ast.Node) string {
+	check, ok := n.(*ast.IfStmt)
+	if !ok || countConditions(check.Cond) <= 3 || !slices.ContainsFunc(check.Body.List, isFailure) {
+		return ""
+	}
+	return "the check joins four or more conditions; split it, or compare whole values with cmp.Diff"
+}
+
+func countConditions(e ast.Expr) int {
+	binary, ok := ast.Unparen(e).(*ast.BinaryExpr)
+	if ok && (binary.Op == token.LAND || binary.Op == token.LOR) {
+		return countConditions(binary.X) + countConditions(binary.Y)
+	}
+	return 1
+}
+
+var failureCall = regexp.MustCompile(`^[\w.]+\.(Error|Fatal)f?\(`)
+
+func isFailure(s ast.Stmt) bool {
+	call, ok := s.(*ast.ExprStmt)
+	return ok && failureCall.MatchString(types.ExprString(call.X))
+}
+
+func TestChecksOfTheStoreAreShort(t *testing.T) {
+	storeTest := regexp.MustCompile(`^(fsm|cluster|client|transport)/.*_test\.go$`)
+	checkGoFiles(t, storeTest.MatchString, joinedCheck)
+}
+
 func TestStatementFindings(t *testing.T) {
 	for _, tc := range []struct {
 		rule       syntaxRule
@@ -138,6 +167,9 @@ func TestStatementFindings(t *testing.T) {
 		{packedStatement, `_ = a && b || c`, "are mixed"},
 		{packedStatement, `_ = a || (b && c)`, ""},
 		{packedStatement, `_ = (a || b) && c`, ""},
+		{joinedCheck, `if a || b || (c && d) { t.Fatal(err) }`, "four or more"},
+		{joinedCheck, `if a || b || c { t.Fatal(err) }`, ""},
+		{joinedCheck, `if a || b || c || d { return }`, ""},
 		{wordlessFailure, `t.Errorf("%v", got)`, "prints only values"},
 		{wordlessFailure, `h.t.Fatalf("%q: %+v, %5.1f%%\n" + "%[1]s", a, b, c)`, "prints only values"},
 		{wordlessFailure, `t.Errorf("got %v, want %v", got, want)`, ""},
