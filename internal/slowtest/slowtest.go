@@ -2,6 +2,7 @@ package slowtest
 
 import (
 	"os"
+	"os/exec"
 	"testing"
 )
 
@@ -27,4 +28,12 @@ func Unable(t testing.TB, reason string) {
 		t.Fatalf("the test cannot run, and may not be skipped: %s", reason)
 	}
 	t.Skip(reason)
+}
+
+// NeedProgram calls Unable unless the program is installed.
+func NeedProgram(t testing.TB, name string) {
+	t.Helper()
+	if _, err := exec.LookPath(name); err != nil {
+		Unable(t, "the test needs "+name)
+	}
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // stall is a period in which a CPU did not run or the disk did not respond.
@@ -59,7 +57,7 @@ func (h *stallMonitor) watchDisk(started chan<- error) {
 	if err == nil {
 		defer os.Remove(file.Name()) //nolint:errcheck // a temporary file
 		defer file.Close()           //nolint:errcheck // the same
-		err = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0)
+		err = makeThreadRealTime()
 	}
 	if started <- err; err != nil {
 		return
@@ -87,11 +85,9 @@ func (h *stallMonitor) watchDisk(started chan<- error) {
 
 func (h *stallMonitor) watch(cpu int, started chan<- error) {
 	runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
-	var cpuSet unix.CPUSet
-	cpuSet.Set(cpu)
-	err := unix.SchedSetaffinity(0, &cpuSet)
+	err := pinThread(cpu)
 	if err == nil {
-		err = unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0)
+		err = makeThreadRealTime()
 	}
 	if started <- err; err != nil {
 		return
@@ -103,8 +99,7 @@ func (h *stallMonitor) watch(cpu int, started chan<- error) {
 		default:
 		}
 		before := time.Now()
-		pause := unix.NsecToTimespec(int64(cpuProbeInterval))
-		_ = unix.Nanosleep(&pause, nil) // a signal only makes it shorter
+		sleepThread(cpuProbeInterval)
 		if after := time.Now(); after.Sub(before) > minCPUStall {
 			h.mu.Lock()
 			h.all = append(h.all, stall{before, after})

@@ -76,9 +76,7 @@ type terminal struct{ *submitLab }
 
 func (l *submitLab) openTerminal(t *testing.T) terminal {
 	t.Helper()
-	if _, err := exec.LookPath("tmux"); err != nil {
-		slowtest.Unable(t, "the test needs tmux")
-	}
+	slowtest.NeedProgram(t, "tmux")
 	term := terminal{l}
 	term.tmux(t, "-f /dev/null new-session -d -x 150 -y 40 'SHELL=/bin/bash exec bash --norc'")
 	t.Cleanup(func() {

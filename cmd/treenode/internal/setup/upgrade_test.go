@@ -226,7 +226,7 @@ func TestParseVariables(t *testing.T) {
 func fakeNodeService(t *testing.T, dataDir string) string {
 	t.Helper()
 	if !exists("/proc/self/cmdline") {
-		t.Skip("there is no /proc")
+		slowtest.Unable(t, "there is no /proc")
 	}
 	node := exec.CommandContext(t.Context(), "/bin/sh", "-c", "echo; read line", "serve", "--data-dir", dataDir) //nolint:gosec // of the test
 	stdin, inErr := node.StdinPipe()

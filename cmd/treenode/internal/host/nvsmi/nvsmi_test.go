@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi/nvsmitest"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const oddReport = "WARNING: infoROM is corrupted at gpu 0000:3B:00.0\r\n" + `<?xml version="1.0" ?>
@@ -276,7 +277,7 @@ func startNamed(t *testing.T, name string) int {
 
 func TestProcessNamesChangeNoReport(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("needs /proc")
+		slowtest.Unable(t, "needs /proc")
 	}
 	const (
 		end   = "a</process_name><used_memory>1 MiB</used_memory></process_info>"

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // patience bounds every wait for a condition.
@@ -136,6 +137,7 @@ type shell struct {
 
 func newShell(t *testing.T, prefixed bool, args ...string) *shell {
 	t.Helper()
+	slowtest.NeedProgram(t, "bash")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

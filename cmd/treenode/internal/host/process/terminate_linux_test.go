@@ -141,9 +141,7 @@ func TestRefusedKillIsReportedBeforeTheExit(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	requireOtherUser(t)
-	if _, err := exec.LookPath("strace"); err != nil {
-		slowtest.Unable(t, "needs strace")
-	}
+	slowtest.NeedProgram(t, "strace")
 	// strace delays each write to the log, as a slow file server would. The shell prints the log as it is at the exit.
 	const slowLog = `strace -DDD -f -o /dev/null -P "$PWD/log" -e trace=write -e inject=write:delay_enter=300ms `
 	s := script(t, true, `GRACE=1ms `+slowLog+withoutKill+`$RUN sh -c 'echo $$ >command.pid; exec `+asNobody+`sleep 600' 2>log

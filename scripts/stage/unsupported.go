@@ -1,0 +1,12 @@
+//go:build !linux
+
+package stage
+
+import (
+	"errors"
+	"os"
+)
+
+func openTUN(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func (*loopDisks) fill(int) error { return errors.ErrUnsupported }
