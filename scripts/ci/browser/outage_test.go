@@ -38,6 +38,7 @@ func signalAll(t *testing.T, nodes []node, signal syscall.Signal) {
 // While only its own node is alive, each view keeps its content and marks it as old. It never blames that node, and it
 // recovers although nothing has changed.
 func TestViewsWithoutLeader(t *testing.T) {
+	t.Parallel() // it mostly waits
 	nodes := threeNodes(t)
 	sh := shellOf(program(t), nodes)
 	sh.run(t, "provider", "create", "host")

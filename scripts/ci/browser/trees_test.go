@@ -305,6 +305,7 @@ func TestTreesFollowChanges(t *testing.T) {
 }
 
 func TestTreesLimitRefreshes(t *testing.T) {
+	t.Parallel() // it mostly waits
 	l := newLab(t)
 	b := l.visit(l.user, "#/trees")
 	b.sees("Nothing here yet")

@@ -34,6 +34,7 @@ func TestNodeThatIsDown(t *testing.T) {
 
 // A hung node keeps its connections open, and must not be shown as healthy.
 func TestNodeThatHangs(t *testing.T) {
+	t.Parallel() // it mostly waits
 	url, pid := serve(t, t.TempDir())
 	b := open(t, "Failed to load resource: ")
 	b.do(chromedp.Navigate(url + "/ui/#/cluster"))
