@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -194,6 +195,8 @@ func (g *scalingGroup) awaitOwnRoles() {
 		}
 		return err
 	})
+	// A leader lists a change before it has sent it. If the test stopped the leader now, the change would be undone.
+	synctest.Wait()
 }
 
 func (g *scalingGroup) copyAny() { g.copy(g.pick(g.running())) }
