@@ -41,6 +41,9 @@ func (pr *Proposer) restrict(ctx context.Context, cmd fsm.Command, encoded []byt
 	if cmd.IsNote() { // a marker changes nothing, and is found by its bytes
 		return encoded, nil
 	}
+	if err := pr.checkRemoval(cmd); err != nil { // first, because checkMemory may try cmd
+		return nil, err
+	}
 	if err := pr.checkMemory(cmd, from); err != nil {
 		return nil, err
 	}

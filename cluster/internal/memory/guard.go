@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/memlimit"
 )
 
@@ -61,6 +62,11 @@ type Guard struct {
 	fullFollowers atomic.Pointer[[]string]
 	// baseline is nil until a change is checked during the current shortage.
 	baseline atomic.Pointer[counts]
+	// followersFree is survey.free of the last survey.
+	followersFree atomic.Int64
+
+	mu           sync.Mutex
+	reservations map[tree.UUID]reservation // by request ID
 }
 
 // Rating returns this node's peer.Hello.Memory.
@@ -115,6 +121,7 @@ func (g *Guard) Lead(ctx context.Context) {
 			return
 		}
 		g.fullFollowers.Store(s.neededFull())
+		g.followersFree.Store(s.free)
 		refusing = g.noteShortage(refusing)
 		if g.Rating() != full {
 			transferAt = time.Now().Add(transferDelay)
@@ -162,6 +169,8 @@ type survey struct {
 	successors []raft.Server
 	older      int
 	warns      bool
+	// free is the least free memory that a follower has reported, or 0.
+	free int64
 }
 
 func (g *Guard) survey(ctx context.Context) survey {
@@ -186,6 +195,9 @@ func (g *Guard) survey(ctx context.Context) survey {
 
 func (s *survey) add(voter raft.Server, h peer.Hello) {
 	s.warns = s.warns || (h.Memory != "" && h.Memory != enough)
+	if h.FreeMemory > 0 && (s.free == 0 || h.FreeMemory < s.free) {
+		s.free = h.FreeMemory
+	}
 	switch h.Memory {
 	case full:
 		s.full = append(s.full, h.NodeID)
