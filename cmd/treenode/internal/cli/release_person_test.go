@@ -118,3 +118,18 @@ func TestStatusListsClaimsWithoutAGPU(t *testing.T) {
 	}
 	hasInOrder(t, succeed(t, n, "claim", "release", "--mine"), "released 1 claim")
 }
+
+// "treenode status" does not list these claims, because they have no GPU.
+func TestReleaseAllCountsKeptClaims(t *testing.T) {
+	n := furnished(t)
+	succeed(t, n, "apply", "-f", applied(t, "providers: [{name: h, inventories: {VCPU: 30}}]"))
+	for range 21 {
+		succeed(t, n, "claim", "new", "h:VCPU=1", "--project", "lab", "--user", "eva")
+	}
+	out := succeed(t, n, "claim", "release", "--user", "eva")
+	for _, want := range []string{"kept 21 claims without an end", "| xargs -n 500 treenode claim release"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("got %q, want %q in it", out, want)
+		}
+	}
+}

@@ -27,6 +27,8 @@ const (
 	// maxReleasePasses limits how often releaseAll starts over. A claim that is being served is neither in
 	// the queue nor in the store for a moment, so one pass can miss it.
 	maxReleasePasses = 5
+	// maxKeptShown limits the UUIDs in the command that releases the kept claims.
+	maxKeptShown = 20
 )
 
 // personFlags select all claims of one person for "claim release".
@@ -42,7 +44,7 @@ type releasedAll struct {
 	// Canceled has the IDs of waiting claims, and Released the UUIDs of consumers.
 	Canceled []string `json:"canceled"`
 	Released []string `json:"released"`
-	// Kept has the UUIDs of the claims that "treenode status" lists for the person, and that have no end.
+	// Kept has the UUIDs of the person's claims that have no end.
 	Kept []string `json:"kept,omitempty"`
 
 	// refused says why a claim in another project could not be ended. It does not keep the others from ending.
@@ -97,6 +99,9 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 			break
 		}
 	}
+	if err == nil && !f.waiting && who.user != "" {
+		err = result.addKept(ctx, s, who)
+	}
 	err = cmp.Or(err, result.refused)
 	// The usual hints assume a single request: they say that nothing was changed, or add --request-id.
 	if !result.DryRun && (errors.Is(err, client.ErrNotApplied) || errors.Is(err, client.ErrOutcomeUnknown)) {
@@ -115,12 +120,33 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 			text += " and " + released + " " + phrase.Count(len(result.Released), "claim")
 		}
 		render.Linef(out, "%s of %s", text, treeview.Printable(result.User))
-		if len(result.Kept) > 0 {
+		if len(result.Kept) > maxKeptShown {
+			render.Linef(out, "kept %s without an end. To release those too:\n  %s -o json | jq -r '.kept[]' | xargs -n %d %s",
+				phrase.Count(len(result.Kept), "claim"), s.CommandLine(), releaseBatch, s.WithConnection("treenode claim release"))
+		} else if len(result.Kept) > 0 {
 			render.Linef(out, "kept %s without an end. To release that too:\n  %s",
 				phrase.Count(len(result.Kept), "claim"), s.WithConnection(phrase.ShellCommand("treenode claim release", result.Kept)))
 		}
 		return nil
 	}))
+}
+
+// addKept completes r.Kept, which so far has only the claims that "treenode status" lists.
+func (r *releasedAll) addKept(ctx context.Context, s *session.Session, who person) error {
+	for c, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: who.user}) {
+		if isUnavailable(err) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if c.Until == nil && c.LeaseSeconds == 0 {
+			r.Kept = append(r.Kept, c.UUID)
+		}
+	}
+	slices.Sort(r.Kept)
+	r.Kept = slices.Compact(r.Kept)
+	return nil
 }
 
 func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who person) error {
@@ -228,13 +254,15 @@ func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who
 	return nil
 }
 
-// release releases consumers, except those that have ended meanwhile.
+// release releases consumers, except those that have ended meanwhile. It splits a batch that the nodes lack the
+// memory for.
 func (r *releasedAll) release(ctx context.Context, s *session.Session, consumers []string) error {
 	_, err := s.Release(ctx, consumers...)
+	tooMany := errors.Is(err, client.ErrTooLarge) && len(consumers) > 1
 	switch {
 	case err == nil:
 		r.Released = append(r.Released, consumers...)
-	case client.CodeOf(err) != wire.CodeConsumerNotFound:
+	case client.CodeOf(err) != wire.CodeConsumerNotFound && !tooMany:
 		return err
 	case len(consumers) > 1:
 		half := len(consumers) / 2
