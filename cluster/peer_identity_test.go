@@ -163,8 +163,12 @@ func TestClusterWithPeerIdentities(t *testing.T) {
 
 func wantRefused(t *testing.T, what string, err error, words string) {
 	t.Helper()
+	want := peer.CodeRefused
+	if strings.HasSuffix(words, "not a member") { // its clients must try another node
+		want = peer.CodeNotReady
+	}
 	var refused *peer.Error
-	if !errors.As(err, &refused) || refused.Code != peer.CodeRefused || !strings.Contains(refused.Message, words) {
+	if !errors.As(err, &refused) || refused.Code != want || !strings.Contains(refused.Message, words) {
 		t.Errorf("%s: %v; want a refusal that says %q", what, err, words)
 	}
 }

@@ -19,7 +19,8 @@ func (m *Membership) Admits(ctx context.Context, verb peer.Verb) *peer.Error {
 	if _, leads, _ := m.Replica.Leader(); !leads || m.Replica.HasMember(caller) {
 		return nil
 	}
-	return &peer.Error{Code: peer.CodeRefused, Message: "node " + caller + " is not a member of this cluster"}
+	// After peer.CodeRefused, an older node would tell its clients that their requests are invalid.
+	return &peer.Error{Code: peer.CodeNotReady, Message: "node " + caller + " is not a member of this cluster"}
 }
 
 // authorizeJoin rejects a join request unless it comes from the joining node or

@@ -40,9 +40,9 @@ const (
 	// CodeForbidden means that the leader's policy forbids the change. Nothing was
 	// applied. Only callers that use VerbOrigins know this code.
 	CodeForbidden Code = 10
-	// CodeNotRead means that some member is not known to support the command's
-	// content. Nothing was applied. Only nodes that support fsm.LevelGenerations
-	// send such commands.
+	// CodeNotRead means that the nodes' versions, settings or memory do not allow the command now, as when some
+	// member is not known to support its content. Nothing was applied. Only nodes that support
+	// fsm.LevelGenerations know this code.
 	CodeNotRead Code = 11
 )
 

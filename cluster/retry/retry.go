@@ -103,7 +103,8 @@ func CallError(err error) *errs.Error {
 		case peer.CodeNotRead:
 			return &errs.Error{Code: errs.NotReady, Message: peerErr.Message}
 		case peer.CodeBadRequest, peer.CodeRefused:
-			return errs.New(errs.Invalid, err, "the leader refused the request")
+			// The cause is this node's membership or version, so another node may succeed.
+			return errs.New(errs.NotReady, err, "the leader refused this node's request")
 		case peer.CodeInternal, peer.CodeOutcome:
 		}
 	}
