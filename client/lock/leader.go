@@ -2,10 +2,12 @@ package lock
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Leader returns the current term of a lock, without its Guard and Index, or ErrFree. A holder that has
@@ -26,8 +28,8 @@ func Leader(ctx context.Context, c *client.Client, name string) (Term, error) {
 // already over when the loop asks for the next.
 //
 // During an outage, Observe keeps trying and yields nothing, so the last term may be over. Iteration stops after
-// an error: that of ctx, or one that a retry can't fix, as in client.Mirror.Run. Without an earlier Create, the
-// error matches client.ErrNotFound.
+// an error: that of ctx, or one that a retry can't fix, as in client.Mirror.Run. Without an earlier Create, and
+// once the lock is removed, the error matches client.ErrNotFound.
 func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[Term, error] {
 	return func(yield func(Term, error) bool) {
 		changed := make(chan struct{}, 1)
@@ -38,7 +40,8 @@ func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[Term,
 			}
 		}
 		mirror := client.NewMirrorOf(c, client.MirrorOptions{
-			Consumers: true, Below: providerPrefix + name,
+			Providers: true, Consumers: true, Below: providerPrefix + name,
+			OnProvider: func(_, _ *client.Provider) { notify() },
 			OnConsumer: func(_, _ *client.Consumer) { notify() },
 			OnSync:     func(error) { notify() },
 		})
@@ -56,6 +59,11 @@ func Observe(ctx context.Context, c *client.Client, name string) iter.Seq2[Term,
 			}
 			if mirror.Err() != nil {
 				continue
+			}
+			if _, exists := mirror.Provider(providerPrefix + name); !exists {
+				removed := &wire.Error{Kind: wire.Rejected, Code: wire.CodeProviderNotFound, Message: fmt.Sprintf("the lock %q was removed", name)}
+				yield(Term{}, &client.Error{WireError: removed})
+				return
 			}
 			term := termOf(mirror.Consumers())
 			if last != nil && term == *last {
