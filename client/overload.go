@@ -80,11 +80,13 @@ func (l *limiter) acquire(ctx context.Context) (_ context.Context, release func(
 	}, nil
 }
 
-// surplusKey is the context key of a channel that is closed if a request ends above the limit.
+// surplusKey is the context key of a channel that belongs to one limited request. The channel is closed
+// if, when that request ends, the other requests in flight still use up the limit.
 type surplusKey struct{}
 
-// cancelSurplusDial cancels the dial with context ctx if its request ends above the limit.
-// net/http would finish the dial for later requests, which will not need it.
+// cancelSurplusDial calls cancel when the channel of surplusKey in ctx is closed. ctx is the context of a dial.
+// net/http continues a dial after its request has ended, to keep the connection for a later request. While the
+// limit is used up, no request needs another connection, and the handshake would only add to the node's load.
 func cancelSurplusDial(ctx context.Context, cancel context.CancelFunc) {
 	if surplus, ok := ctx.Value(surplusKey{}).(chan struct{}); ok {
 		go func() {
