@@ -1,14 +1,9 @@
 package client
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"net"
 	"net/url"
 	"time"
-
-	"github.com/treenode/treenode/internal/redial"
 )
 
 // lookupInterval is how often a client with holds looks up the names of its endpoints.
@@ -27,21 +22,4 @@ func (c *Client) keepAddresses(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// dialTLS is like tls.Dialer.DialContext, with another dialer. config may be nil.
-func dialTLS(ctx context.Context, dialer *redial.Dialer, config *tls.Config, network, addr string) (net.Conn, error) {
-	raw, err := dialer.DialContext(ctx, network, addr)
-	if err != nil {
-		return nil, err
-	}
-	host, _, _ := net.SplitHostPort(addr) // the dial has checked it
-	config = cmp.Or(config.Clone(), &tls.Config{MinVersion: tls.VersionTLS12})
-	config.ServerName = cmp.Or(config.ServerName, host)
-	conn := tls.Client(raw, config)
-	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = raw.Close() // the handshake may have closed it
-		return nil, err
-	}
-	return conn, nil
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"syscall"
 )
@@ -23,6 +24,9 @@ func obstacleTo(c *http.Client, req *http.Request, unanswered bool) string {
 
 // isUnanswered reports whether a connection failed as it does if packets are dropped or prohibited.
 func isUnanswered(ctx context.Context, err error) bool {
+	if errors.As(err, new(*net.DNSError)) {
+		return false
+	}
 	return isTimeout(ctx, err) || errors.Is(err, syscall.EHOSTUNREACH)
 }
 

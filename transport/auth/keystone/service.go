@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/redial"
 )
 
 const (
@@ -96,7 +97,7 @@ func newService(c Config, now func() time.Time) (*service, error) {
 		}
 		config.Certificates = []tls.Certificate{*pair}
 	}
-	dialer := &net.Dialer{Timeout: seconds(c.HTTPConnectTimeout)}
+	dialer := &redial.Dialer{Net: net.Dialer{Timeout: seconds(c.HTTPConnectTimeout)}, Fresh: true}
 	return &service{
 		url: c.AuthURL, loginJSON: login, now: now, wait: wait,
 		http: &http.Client{

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -42,7 +43,8 @@ func discover(ctx context.Context, ca string, endpoints []string, proxy func(*ht
 	if err != nil {
 		return d, err
 	}
-	web := &http.Client{Timeout: optionalCallTimeout, Transport: &http.Transport{TLSClientConfig: config, Proxy: proxy}}
+	redial.Prepare(ctx, endpoints...)
+	web := &http.Client{Timeout: optionalCallTimeout, Transport: &http.Transport{DialContext: new(redial.Dialer).DialContext, TLSClientConfig: config, Proxy: proxy}}
 	defer web.CloseIdleConnections()
 	ids, responded := make([]string, len(endpoints)), make([]bool, len(endpoints))
 	var wg sync.WaitGroup

@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -122,6 +123,7 @@ func (in *Installation) forgetUsedFounding(ctx context.Context) error {
 	if inv == nil || !inv.Founds() {
 		return nil
 	}
+	redial.Prepare(ctx, inv.agentLogin().Endpoints...)
 	ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
 	defer cancel()
 	err := checkLogin(ctx, inv.agentLogin())

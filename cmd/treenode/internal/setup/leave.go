@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/internal/memberfile"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -138,6 +139,7 @@ func (d *departure) checkClaims(ctx context.Context) error {
 		return err
 	}
 	defer agent.Close()
+	redial.Prepare(ctx, l.Endpoints...)
 	ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
 	defer cancel()
 	var users []string
@@ -172,6 +174,7 @@ func (d *departure) connectAdmin(ctx context.Context) *client.Client {
 	if err != nil {
 		return nil
 	}
+	redial.Prepare(ctx, l.Endpoints...)
 	ctx, cancel := context.WithTimeout(ctx, optionalCallTimeout)
 	defer cancel()
 	if _, err := admin.Users(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -97,7 +97,7 @@ func (in *Installation) portAdvice(ctx context.Context) string {
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() {
-			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.Peer()); err != nil {
+			if conn, err := new(redial.Dialer).DialContext(ctx, "tcp", n.Peer()); err != nil {
 				closed[i] = fmt.Sprintf("\nThe peer port of %s, %s, is closed: the node is not running, or a firewall blocks it.", n.Name, n.Peer())
 			} else {
 				_ = conn.Close() // nothing was sent
@@ -141,11 +141,12 @@ func (inv *Invitation) probeClient() (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: config}}, nil
+	return &http.Client{Timeout: probeTimeout, Transport: &http.Transport{DialContext: new(redial.Dialer).DialContext, TLSClientConfig: config}}, nil
 }
 
 // probe returns nil if the node is ready.
 func probe(ctx context.Context, web *http.Client, n Node) error {
+	redial.Prepare(ctx, n.API())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+n.API()+"/readyz", http.NoBody)
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ func clusterRemove() *cobra.Command {
 		Example: "  treenode cluster remove n3",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
+			prepareNames(ctx, s.Cmd, s.Addresses...)
 			// Ask first: the node that responds may be the one that is removed.
 			listCtx, cancel := withCheckTimeout(ctx, s, doctorTimeout)
 			before, listErr := s.Members(listCtx)

@@ -41,6 +41,7 @@ func withCheckTimeout(ctx context.Context, s *session.Session, fallback time.Dur
 // checkCluster queries every endpoint, gets the members of the cluster that most of them belong to,
 // and checks each member.
 func checkCluster(ctx context.Context, s *session.Session, f *findings) {
+	prepareNames(ctx, s.Cmd, s.Addresses...)
 	all := queryEndpoints(ctx, s, s.Addresses)
 	invited := s.TrustsInitAuthority() // older nodes don't say so themselves
 	for i := range all {
@@ -69,6 +70,7 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	var reached []digests.Member
 	var statuses []wire.Cluster
 	for _, m := range c.Members {
+		prepareNames(ctx, s.Cmd, m.API)
 		if !checkPeerPort(ctx, s, m, f) {
 			diagnosis.Member(m, c.Commit, f)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack/migrate"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/redial"
 )
 
 // checkNames warns about root names that differ only in case or spaces, which people and
@@ -49,6 +50,7 @@ func doctorHTTPClient(config *tls.Config, endpoints []string) *http.Client {
 			names = append(names, u.Hostname())
 		}
 	}
+	var dialer redial.Dialer
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
@@ -58,7 +60,7 @@ func doctorHTTPClient(config *tls.Config, endpoints []string) *http.Client {
 		for _, name := range append([]string{host}, names...) {
 			named := config.Clone()
 			named.ServerName = name
-			conn, err := (&tls.Dialer{Config: named}).DialContext(ctx, network, address)
+			conn, err := dialer.DialTLS(ctx, named, network, address)
 			if err == nil {
 				return conn, nil
 			}
@@ -73,7 +75,7 @@ func doctorHTTPClient(config *tls.Config, endpoints []string) *http.Client {
 		return nil, first
 	}
 	return &http.Client{
-		Transport:     &http.Transport{DialTLSContext: dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config},
+		Transport:     &http.Transport{DialContext: dialer.DialContext, DialTLSContext: dial, Proxy: http.ProxyFromEnvironment, TLSClientConfig: config},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
+	"github.com/treenode/treenode/internal/redial"
 )
 
 const healthTimeout = 3 * time.Second
@@ -48,6 +49,7 @@ func NewHealth() *cobra.Command {
 			if !isHTTP || u.Host == "" {
 				return cmdutil.Usagef("--endpoint: must be host:port or an http:// or https:// URL")
 			}
+			prepareNames(cmd.Context(), cmd, target)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			u = u.JoinPath("readyz")
@@ -66,6 +68,13 @@ func NewHealth() *cobra.Command {
 	remote.AddTLSFlags(cmd)
 	cmd.Flags().DurationVar(&timeout, "timeout", healthTimeout, "how long to wait for the response")
 	return cmd
+}
+
+// prepareNames keeps a slow name server from using up a short default timeout. A --timeout includes the look-ups.
+func prepareNames(ctx context.Context, cmd *cobra.Command, endpoints ...string) {
+	if !cmd.Flags().Changed("timeout") {
+		redial.Prepare(ctx, endpoints...)
+	}
 }
 
 // readyWithTLS retries a loopback health check over TLS, because an image's health check knows

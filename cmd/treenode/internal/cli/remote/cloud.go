@@ -18,6 +18,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -218,7 +219,7 @@ func (c *Conn) TokenHint() string {
 // clusterHTTP returns an HTTP client for the cluster's nodes.
 func clusterHTTP(tlsConfig *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 3 * time.Second}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: (&redial.Dialer{Net: net.Dialer{Timeout: 3 * time.Second}}).DialContext,
 		TLSClientConfig: tlsConfig, TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: 90 * time.Second,
 	}}
 }

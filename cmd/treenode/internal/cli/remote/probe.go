@@ -40,9 +40,7 @@ func (c *Conn) Probe(ctx context.Context) ProbeResult {
 	defer cancel()
 	tlsConfig := c.target.TLS
 	httpClient := HTTPClient(tlsConfig)
-	if tlsConfig != nil {
-		defer httpClient.CloseIdleConnections()
-	}
+	defer httpClient.CloseIdleConnections()
 	saved := savedState(c.target.memberCache, c.Addresses)
 	addresses := slices.Concat(saved.Nodes(c.Addresses))
 	all := make(ProbeResult, len(addresses))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -54,10 +55,7 @@ func Scheme(config *tls.Config) string {
 	return "http"
 }
 
-// HTTPClient returns an HTTP client that uses config, or the default client if config is nil.
+// HTTPClient returns an HTTP client that uses config, which may be nil.
 func HTTPClient(config *tls.Config) *http.Client {
-	if config == nil {
-		return http.DefaultClient
-	}
-	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config}}
+	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: new(redial.Dialer).DialContext, TLSClientConfig: config}}
 }

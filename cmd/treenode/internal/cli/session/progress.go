@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/redial"
 )
 
 const (
@@ -45,6 +46,7 @@ func (s *Session) startProgress() (stop func()) {
 				}
 				return
 			}
+			redial.Prepare(ctx, s.Addresses...)
 			if cause := s.Probe(ctx).Cause(); cause != "" && ctx.Err() == nil {
 				mu.Lock()
 				what = "waiting: " + cause

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -69,7 +70,7 @@ func newHTTP(roots *x509.CertPool, connections int) *http.Client {
 		Timeout: requestTimeout,
 		Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+			DialContext:         (&redial.Dialer{Net: net.Dialer{Timeout: 10 * time.Second}, Fresh: true}).DialContext,
 			TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 			TLSHandshakeTimeout: 10 * time.Second,
 			MaxIdleConnsPerHost: connections,
