@@ -128,7 +128,7 @@ func TestClusterWithPeerIdentities(t *testing.T) {
 		sameDigests(t, nodes)
 		joins := newNodes(t, 1, func(c *cluster.Config) { c.NodeID, c.Join = "n4", lost.config.Join })[0]
 		for _, n := range nodes {
-			if err := n.Snapshot(); err != nil {
+			if err := snapshot(n.Node); err != nil {
 				t.Fatal(err)
 			}
 		}

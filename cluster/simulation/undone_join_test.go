@@ -102,7 +102,7 @@ func (g *scalingGroup) compactLogs() {
 	}
 	for _, n := range g.nodes[:3] {
 		eventually(g.t, n.config.NodeID+" is ready", n.node.Ready)
-		if err := n.node.Node().Snapshot(); err != nil {
+		if err := snapshot(n.node.Node()); err != nil {
 			g.t.Fatal(err)
 		}
 	}
