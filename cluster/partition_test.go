@@ -136,3 +136,19 @@ func TestReturningFollowerCausesNoElection(t *testing.T) {
 		}
 	})
 }
+
+// A follower that is flushing answers no heartbeat, so the leader must learn in another way that it still follows.
+func TestSlowFollowersKeepTheirLeader(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes, disks := startWithDisks(t)
+		leader := leaderOf(t, nodes)
+		want := leader.Status().Term
+		for _, n := range others(nodes, leader) {
+			disks[n.config.NodeID].waits.Store(int64(3 * cluster.DefaultTiming().Lease))
+		}
+		leader.propose(createRoot(t, "host"))
+		if got := leader.Status().Term; got != want {
+			t.Errorf("got the term %d, want still %d", got, want)
+		}
+	})
+}

@@ -3,13 +3,16 @@ package logstore
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/treenode/treenode/cluster/internal/syscalltest"
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
@@ -77,4 +80,35 @@ func TestWALRepairsAreFlushed(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A power failure would otherwise remove the whole log, with its flushed entries and its vote.
+func TestNameOfNewLogIsFlushed(t *testing.T) {
+	eachEngine(t, func(t *testing.T, engine Engine) {
+		path := dbPath(t)
+		got := syscalltest.Files(t, unix.SYS_FSYNC, filepath.Dir(path), func() error {
+			s, err := Open(path, Options{Engine: engine})
+			if err != nil {
+				return err
+			}
+			return s.Close()
+		})
+		if !slices.Contains(got, ".") {
+			t.Errorf("got flushes of %q, want one of the directory that contains the log", got)
+		}
+	})
+}
+
+func TestNewEndMarkIsFlushed(t *testing.T) {
+	dir := t.TempDir()
+	got := syscalltest.Files(t, unix.SYS_FSYNC, dir, func() error {
+		mark, err := openEndMark(dir)
+		if err != nil {
+			return err
+		}
+		return mark.close()
+	})
+	if want := []string{endFile, "."}; !slices.Equal(got, want) {
+		t.Errorf("got flushes of %q, want %q", got, want)
+	}
 }

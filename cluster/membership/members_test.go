@@ -126,3 +126,19 @@ func TestLimitsOfTokenExemptions(t *testing.T) {
 		}
 	}
 }
+
+// A used token is bound to one server, not to its node ID, which any holder of the token could give itself.
+func TestOnlyTheSameServerMayRepeatItsToken(t *testing.T) {
+	t.Parallel()
+	_, m := newLeader(t, "n1")
+	_, token, err := m.MakeJoinToken(t.Context(), "n2", time.Hour)
+	if err := errors.Join(err, m.useJoinToken(t.Context(), "n2@a", token)); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.useJoinToken(t.Context(), "n2@a", token); err != nil {
+		t.Errorf("the same server: got %v, want nil", err)
+	}
+	if err := m.useJoinToken(t.Context(), "n2@b", token); errs.CodeIn(err) != errs.Forbidden {
+		t.Errorf("another server of the node: got %v, want the code %s", err, errs.Forbidden)
+	}
+}

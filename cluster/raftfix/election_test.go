@@ -279,3 +279,43 @@ func TestVoterDelaysItsOwnCampaign(t *testing.T) {
 		})
 	}
 }
+
+// A repeated pre-vote must not add a second candidate to an election that has begun in the meantime.
+func TestRepeatedPreVoteNeedsUnusedTerm(t *testing.T) {
+	for name, c := range map[string]struct {
+		// How far the requested term is ahead of each server's own.
+		aheadOfCandidate, aheadOfVoter uint64
+		want                           bool
+	}{
+		"nobody has reached the term":  {1, 1, true},
+		"the voter has reached it":     {1, 0, false},
+		"the candidate has reached it": {0, 1, false},
+	} {
+		runVirtual(t, name, func(t *testing.T) {
+			var term uint64
+			p := newPair(t, Hooks{Follows: func(asked uint64, _ raft.Server) bool { return term-c.aheadOfVoter <= asked }})
+			g := newGroup(t, 3)
+			g.knownFlush.Store(int64(time.Second))
+			candidate := (g.leader() + 1) % 3
+			g.isolate(candidate)
+			time.Sleep(4 * heartbeatTimeout)
+			term = g.servers[candidate].CurrentTerm() + c.aheadOfCandidate
+			p.leader.failover.election.Store(g.transports[candidate].failover.election.Load())
+			go func() {
+				for repeated := false; ; repeated = true {
+					select {
+					case rpc := <-p.follower.Consumer():
+						rpc.Respond(&raft.RequestPreVoteResponse{Term: term, Granted: repeated}, nil)
+					case <-t.Context().Done():
+						return
+					}
+				}
+			}()
+			var resp raft.RequestPreVoteResponse
+			must(t, p.leader.RequestPreVote("f", "f:1", &raft.RequestPreVoteRequest{Term: term}, &resp))
+			if resp.Granted != c.want {
+				t.Errorf("granted = %t, want %t", resp.Granted, c.want)
+			}
+		})
+	}
+}

@@ -160,3 +160,13 @@ func TestRequestAfterSnapshotIsNotChanged(t *testing.T) {
 		}
 	}
 }
+
+// The entries that the snapshot covers begin in an earlier term than the one in which it ends.
+func TestSkippedEntriesMaySpanTerms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startReceivingFollower(t)
+		must(t, f.install(8, 2))
+		f.mustSend(2, 1, 6, 10, 10)
+		f.wantApplied(9, 10)
+	})
+}
