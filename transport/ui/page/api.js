@@ -139,8 +139,11 @@ export function login(why) {
   return asking;
 }
 
-// ignore returns an error handler that drops one HTTP status.
-export const ignore = (status) => (error) => { if (error.status !== status) throw error; };
+// ignore returns an error handler that turns one HTTP status into a result.
+export const ignore = (status, result) => (error) => {
+  if (error.status !== status) throw error;
+  return result;
+};
 
 // findProvider reads a provider by its name or UUID.
 export async function findProvider(ref, signal) {
@@ -267,9 +270,8 @@ async function changed(query, signal) {
 // seen returns once somebody looks at the page.
 const seen = (signal) => new Promise((done) => {
   if (!document.hidden || signal.aborted) return done();
-  const look = () => { if (!document.hidden || signal.aborted) { document.removeEventListener('visibilitychange', look); done(); } };
-  document.addEventListener('visibilitychange', look);
-  signal.addEventListener('abort', look, { once: true });
+  document.addEventListener('visibilitychange', done, { once: true });
+  signal.addEventListener('abort', done, { once: true });
 });
 
 async function* lines(body) {

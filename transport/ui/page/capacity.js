@@ -1,7 +1,7 @@
 // How full is it, and what is where: all trees as a map, then down to one provider.
 
 import { h, address, amount, link, natural, number, percent, plural, sum, table, taken, update } from './dom.js';
-import { ask, Refresher } from './api.js';
+import { ask, ignore, Refresher } from './api.js';
 import { among, best, waysOf } from './groups.js';
 import { TreeMap } from './treemap.js';
 import { causeOf } from './outage.js';
@@ -119,10 +119,7 @@ export async function draw(place, parameters, signal) {
 async function addDevices(items, cls, signal) {
   const room = Math.min(pictured, innerWidth * innerHeight / roomy);
   if (!items.length || items.length > room) return false;
-  const { devices } = await ask('overview', { body: { of: items.map((i) => i.name), class: cls }, signal }).catch((error) => {
-    if (error.status !== 404) throw error;
-    return { devices: [] }; // one is gone since the overview: the next look has it right
-  });
+  const { devices } = await ask('overview', { body: { of: items.map((i) => i.name), class: cls }, signal }).catch(ignore(404, { devices: [] })); // a host was just removed
   for (const [place, of] of Map.groupBy(devices, (d) => d.in)) {
     const item = items[place];
     item.holders = heldBy(of);

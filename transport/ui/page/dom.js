@@ -99,16 +99,14 @@ export const clusterNow = () => Date.now() + clusterAhead;
 export function setClusterTime(millis) { clusterAhead = millis - Date.now(); }
 
 // ago tells a time as people remember it; the time itself is beside it.
-export function ago(time) {
-  const then = new Date(time);
-  return h('time', { datetime: then.toISOString(), title: then.toLocaleString() }, since(then));
-}
+export const ago = (time) => timeElement(new Date(time), since);
+
+const timeElement = (then, format, cls) => h('time', { class: cls, datetime: then.toISOString(), title: then.toLocaleString() }, format(then));
 
 // ends tells when a claim ends by itself; nothing for one that does not.
 export function ends({ until, grace_until: grace, lease_seconds: lease }) {
   if (!until) return lease ? 'with its holder' : '';
-  const then = new Date(grace || until);
-  return h('time', { class: 'end', datetime: then.toISOString(), title: then.toLocaleString() }, left(then));
+  return timeElement(new Date(grace || until), left, 'end');
 }
 
 function left(then) {

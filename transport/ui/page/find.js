@@ -1,7 +1,7 @@
 // Where does it fit, and if nowhere, why not.
 
 import { h, address, amounts, link, number, plural, table, update } from './dom.js';
-import { ask, every, keep, keepCheckingNode } from './api.js';
+import { ask, every, ignore, keep, keepCheckingNode } from './api.js';
 import { command, commands } from './command.js';
 import { complete, matching, providers } from './complete.js';
 import { why } from './why.js';
@@ -179,10 +179,7 @@ function remarks({ apart, untaken = [] }) {
 
 // unmet lists what schedulers asked this node for in vain.
 async function unmet(signal) {
-  const { questions } = await ask('unmet', { signal }).catch((e) => {
-    if (e.status === 403) return { questions: [] };
-    throw e;
-  });
+  const { questions } = await ask('unmet', { signal }).catch(ignore(403, { questions: [] }));
   if (!questions.length) return '';
   return h('section', {}, h('h2', {}, 'Asked in vain', ' ', h('small', {}, 'by Placement clients of this node')),
     questions.slice(0, shown).map((q) => h('details', {},

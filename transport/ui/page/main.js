@@ -1,7 +1,7 @@
 // The page's frame: its address chooses the view, so that what is seen can be shared.
 
 import { h, address, link } from './dom.js';
-import { ask, authMode, failed, findProvider, ignore, login, Refused } from './api.js';
+import { ask, authMode, failed, findProvider, ignore, login, pause, Refused } from './api.js';
 import { complete, providers } from './complete.js';
 import { pageOf } from './cluster.js';
 import { consumerOf } from './projects.js';
@@ -69,7 +69,7 @@ async function show() {
         return;
       }
       failed(error);
-      await new Promise((done) => { setTimeout(done, 1000); });
+      await pause(1000, signal);
       if (signal.aborted) return;
       place.replaceChildren();
     }

@@ -1,7 +1,7 @@
 // Who has it: projects with what they hold, then the claims of one.
 
 import { h, address, ago, amount, amounts, ends, labelOf, link, number, personOf, plural, table, update } from './dom.js';
-import { ask, keep, Refused } from './api.js';
+import { ask, ignore, keep, Refused } from './api.js';
 
 const page = 200;
 // A table has no more columns for classes than that; the rest is told in words.
@@ -33,10 +33,7 @@ async function all(place, order, signal) {
 // limitsOf has what projects may hold, by project and class: of one, or of all for an empty one.
 // Older nodes know no limits.
 async function limitsOf(project, signal) {
-  const { limits } = await ask('limits', { query: { project, limit: 10000 }, signal }).catch((error) => {
-    if (error.status !== 404) throw error;
-    return { limits: [] };
-  });
+  const { limits } = await ask('limits', { query: { project, limit: 10000 }, signal }).catch(ignore(404, { limits: [] }));
   const all = new Map();
   for (const l of limits) all.set(l.project, { ...all.get(l.project), [l.resource_class]: l.limit });
   return all;

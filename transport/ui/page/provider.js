@@ -94,7 +94,7 @@ function claimsOn(of, held) {
   const here = new Set(of.map((p) => p.uuid));
   const consumers = held.consumers.map((c) => ({ ...c, allocations: c.allocations.filter((a) => here.has(a.provider)) }));
   if (!consumers.length) return of.some((p) => Object.keys(p.inventories).length) ? h('p', {}, 'Nobody holds anything of it.') : null;
-  return h('section', {}, h('h2', {}, 'Who holds it', ' ', h('small', {}, held.next ? `the first ${plural(maxHolders, 'consumer')}` : plural(consumers.length, 'consumer'))),
+  return h('section', {}, h('h2', {}, 'Who holds it ', h('small', {}, held.next ? `the first ${plural(maxHolders, 'consumer')}` : plural(consumers.length, 'consumer'))),
     holdings(consumers, true));
 }
 
