@@ -42,7 +42,8 @@ func open(t *testing.T, expected ...string) tab {
 	bounded, cancel := context.WithCancel(context.Background())
 	deadline := time.AfterFunc(patience, cancel)
 	t.Cleanup(cancel)
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser), chromedp.NoSandbox, chromedp.WindowSize(1280, 900))
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser), chromedp.NoSandbox, chromedp.WindowSize(1280, 900),
+		chromedp.WSURLReadTimeout(patience))
 	allocated, cancel := chromedp.NewExecAllocator(bounded, options...)
 	t.Cleanup(cancel)
 	ctx, cancel := chromedp.NewContext(allocated)

@@ -304,6 +304,23 @@ func TestTreesFollowChanges(t *testing.T) {
 	b.becomes(`String(rows().filter((r) => nameOf(r) === 'rack-2').length)`, "1")
 }
 
+// The visible rows stay in place while an open rack moves past them, in either direction.
+func TestTreesKeepScrollPosition(t *testing.T) {
+	l := newLab(t)
+	l.addCloud()
+	b := l.visit(l.user, "#/trees")
+	for _, host := range []string{"host-1", "host-21", "host-41", "host-61", "host-200"} {
+		b.run(`location.hash = '#/trees?at=` + host + `'`)
+		b.becomes(panelTitle, host)
+	}
+	b.run(`scrollBy(0, row('host-30').getBoundingClientRect().y + 10)`)
+	for _, step := range []struct{ parent, racksInEast string }{{"west", "4"}, {"east", "5"}} {
+		l.prints("provider move rack-1 --parent " + step.parent)
+		b.becomes(`row('rack-2').ariaSetSize`, step.racksInEast)
+		b.becomes(`nameOf(rows().find((r) => r.getBoundingClientRect().bottom > 0))`, "host-30")
+	}
+}
+
 func TestTreesLimitRefreshes(t *testing.T) {
 	t.Parallel() // it mostly waits
 	l := newLab(t)
@@ -348,8 +365,8 @@ func TestTreesOfLargeStore(t *testing.T) {
 				b.do(chromedp.WaitVisible(chromedp.CSS("." + view + " h1")))
 				t.Logf("%s appeared after %v", view, time.Since(start))
 			}
-			// Like Capacity, the view needs only one overview.
-			b.becomes(`[...new Set(requests.map((r) => r.path.split('?')[0]))].filter((path) => path !== '/v1/watch').join()`, "/v1/overview")
+			// Like Capacity, the view needs only one overview. The page's frame reads the cluster after a slow response.
+			b.becomes(`[...new Set(requests.map((r) => r.path.split('?')[0]))].filter((path) => !/watch|cluster/.test(path)).join()`, "/v1/overview")
 			b.becomes(rowCount, fmt.Sprint(c.firstRows))
 
 			b.run(`location.hash = '#/trees?at=p99999'`)

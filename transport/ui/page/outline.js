@@ -1,5 +1,5 @@
 // An outline of providers that follows WAI-ARIA's tree pattern. Rows are siblings in the DOM, because browsers limit
-// the nesting of elements. Each provider keeps its element, which preserves the focus and the scroll position.
+// the nesting of elements. Each provider keeps its element, which preserves the focus.
 
 import { h, amount, bar, become, natural, number, percent } from './dom.js';
 import { ignore } from './api.js';
@@ -83,6 +83,7 @@ export class Outline {
   draw() {
     const before = this.#rows, rows = new Map();
     const hadFocus = this.element.contains(document.activeElement);
+    const restoreScroll = saveScroll([...this.element.children]);
     this.#addRows(rows, this.top, 1);
     this.#rows = rows;
     while (this.#focused && !rows.has(this.#focused)) this.#focused = before.get(this.#focused)?.parent.name;
@@ -100,6 +101,7 @@ export class Outline {
       row.element.style.setProperty('--indent', Math.min(row.level - 1, maxIndent));
       if (row.branch && hasChanged(row, before)) row.element.animate({ backgroundColor: 'var(--changed)', offset: 0 }, markMillis);
     }
+    restoreScroll();
     if (hadFocus) rows.get(this.#focused)?.element.focus({ preventScroll: true });
   }
 
@@ -200,6 +202,19 @@ export class Outline {
     this.#typed = { text, at: timeStamp };
     return [...rows.slice(continues ? at : at + 1), ...rows].find((row) => row.key.toLowerCase().startsWith(text));
   }
+}
+
+// Browsers lose their scroll anchor when rows move. saveScroll returns a function that follows the visible row
+// that moved least.
+function saveScroll(rows) {
+  const topOf = (row) => Math.round(row.getBoundingClientRect().y + scrollY);
+  const start = scrollY, tops = rows.map(topOf);
+  const isAnchor = (row, i) => row.isConnected && tops[i + 1] > start && tops[i] < start + innerHeight;
+  return () => {
+    const shifts = rows.flatMap((row, i) => (isAnchor(row, i) ? topOf(row) - tops[i] : []));
+    const [shift] = shifts.sort((a, b) => Math.abs(a) - Math.abs(b));
+    if (shift && start > tops[0]) scrollTo(scrollX, start + shift);
+  };
 }
 
 function sorted(branches, cls) {
