@@ -7,21 +7,16 @@ import (
 	"github.com/treenode/treenode/internal/removal"
 )
 
-// checkRemoval returns an error if cmd removes more than the nodes have the memory for. A repeated request still gets
-// its result.
+// checkRemoval returns an error if cmd removes more than the nodes have the memory for.
 func (pr *Proposer) checkRemoval(cmd fsm.Command) error {
-	if pr.Memory == nil {
-		return nil
-	}
-	view := pr.View()
-	cost := removal.Cost(view.Tree, cmd.Txn)
+	cost := removal.Cost(pr.View().Tree, cmd.Txn)
 	switch {
-	case removal.IsSmall(cost) || !view.Unused(cmd.RequestID):
+	case pr.Memory == nil || removal.IsSmall(cost):
 		return nil
 	case pr.Leads() == nil: // the result may be in the part of the log that it has not applied
 		return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 	}
-	return pr.Memory.AdmitRemoval(cmd.RequestID, cost, view.Unused)
+	return pr.Memory.AdmitRemoval(cmd.RequestID, cost, func(id tree.UUID) bool { return pr.View().Unused(id) })
 }
 
 // checkMemory returns errs.MemoryFull if the leader must not propose cmd. A repeated request still gets its result.

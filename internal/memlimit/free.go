@@ -2,7 +2,6 @@ package memlimit
 
 import (
 	"math"
-	"runtime"
 	"runtime/metrics"
 )
 
@@ -11,23 +10,12 @@ import (
 const heapPercent = 85
 
 // Free returns how many bytes were free after the last collection. It is at least 1, and math.MaxInt without a limit.
-func Free() int { return limitMinus("/gc/heap/live:bytes") }
-
-// FreeFor returns a number of bytes that are certainly free now. It collects garbage if fewer than needed are.
-func FreeFor(needed int) int {
-	if free := limitMinus("/memory/classes/heap/objects:bytes"); free >= needed {
-		return free
-	}
-	runtime.GC()
-	return Free()
-}
-
-func limitMinus(metric string) int {
+func Free() int {
 	limit := Share(1, math.MaxInt)
 	if limit == math.MaxInt {
 		return limit
 	}
-	used := []metrics.Sample{{Name: metric}}
+	used := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(used)
 	return max(1, limit/100*heapPercent-int(used[0].Value.Uint64())) //nolint:gosec // the size of a heap fits an int
 }

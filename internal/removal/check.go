@@ -2,6 +2,7 @@ package removal
 
 import (
 	"math"
+	"runtime"
 	"sync"
 
 	"github.com/treenode/treenode/cluster/errs"
@@ -17,7 +18,10 @@ func IsSmall(cost int) bool { return cost <= maxSmallCost }
 
 // Check returns errs.TooLarge if this process has fewer than cost bytes free, or if freeElsewhere is less than cost.
 func Check(cost, freeElsewhere int) error {
-	free := min(memlimit.FreeFor(cost), freeElsewhere)
+	if cost > memlimit.Free() {
+		runtime.GC() // more may have become free since the last collection
+	}
+	free := min(memlimit.Free(), freeElsewhere)
 	if cost <= free {
 		return nil
 	}

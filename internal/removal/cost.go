@@ -5,24 +5,18 @@ import "github.com/treenode/treenode/fsm/tree"
 // The memory that is needed for each removed record, in bytes. TestCostCoversLiveHeap compares the estimates with
 // measurements.
 const (
-	providerBytes = 128
-	// rewrittenBytes is for a provider that gets a new record. tree.Populate renames each provider that it removes.
-	rewrittenBytes  = 320
+	providerBytes   = 128
+	omittedBytes    = 320 // tree.Populate renames each provider that it removes
 	consumerBytes   = 128
 	allocationBytes = 128
 	// entryBytes is for each entry that a record has in an index with unordered keys, such as UUIDs.
 	entryBytes = 40
 )
 
-const (
-	// entriesPerNode is the number of remaining entries of an index that the removal of one entry can copy.
-	entriesPerNode = 32
-	// maxUncounted is the number of consumers that a transaction can release without the delay of an estimate.
-	maxUncounted = 16
-)
+// entriesPerNode is the number of remaining entries of an index that the removal of one entry can copy.
+const entriesPerNode = 32
 
-// Cost estimates how many bytes a node needs to remove the records that txn removes from s. A move to another
-// tree counts too, because it replaces the record of each descendant.
+// Cost estimates how many bytes a node needs to remove the records that txn removes from s without naming them.
 func Cost(s *tree.State, txn tree.Txn) int {
 	var providers, consumers tally
 	for _, op := range txn.Ops {
@@ -31,26 +25,11 @@ func Cost(s *tree.State, txn tree.Txn) int {
 			if top, ok := s.Find(op.Provider); ok && op.Subtree {
 				providers.addSubtree(s, top, providerBytes, nil)
 			}
-		case tree.MoveProvider:
-			top, ok := s.Find(op.Provider)
-			parent, hasParent := s.Find(op.Parent)
-			if ok && (!hasParent || parent.RootNumber() != top.RootNumber()) {
-				providers.addSubtree(s, top, rewrittenBytes, nil)
-			}
 		case tree.Populate:
 			providers.addOmitted(s, op)
 		case tree.RemoveUser:
 			if op.Release {
 				consumers.addConsumersOf(s, op.Name)
-			}
-		case tree.Release:
-			if len(op.Consumers)*len(txn.Ops) <= maxUncounted {
-				continue
-			}
-			for _, id := range op.Consumers {
-				if c, ok := s.FindConsumer(id); ok {
-					consumers.addConsumer(c)
-				}
 			}
 		}
 		if providers.records > s.NumProviders() || consumers.records > s.NumConsumers() {
@@ -105,26 +84,23 @@ func (t *tally) addOmitted(s *tree.State, op tree.Populate) {
 		}
 	}
 	for _, p := range kept {
-		t.addSubtree(s, p, rewrittenBytes, kept)
+		t.addSubtree(s, p, omittedBytes, kept)
 	}
 }
 
 func (t *tally) addConsumersOf(s *tree.State, user string) {
 	owned := &tree.Choice{Owned: tree.Owned{Users: []string{user}}}
 	for c := range s.ConsumersAmong(owned, tree.UUID{}) {
-		if owned.Holds(c) {
-			t.addConsumer(c)
+		if !owned.Holds(c) {
+			continue
 		}
-	}
-}
-
-func (t *tally) addConsumer(c tree.Consumer) {
-	allocations := len(c.Allocations())
-	t.records++
-	t.bytes += consumerBytes + allocations*allocationBytes
-	t.entries += 1 + allocations
-	if _, hasEnd := c.Hold(); hasEnd || c.Name() != "" {
-		t.bytes += consumerBytes
-		t.entries += 5 // for its end, holder and details, and two for its name
+		allocations := len(c.Allocations())
+		t.records++
+		t.bytes += consumerBytes + allocations*allocationBytes
+		t.entries += 1 + allocations
+		if _, hasEnd := c.Hold(); hasEnd || c.Name() != "" {
+			t.bytes += consumerBytes
+			t.entries += 5 // for its end, holder and details, and two for its name
+		}
 	}
 }

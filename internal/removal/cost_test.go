@@ -53,14 +53,12 @@ func liveHeap() int {
 }
 
 func TestCostCoversLiveHeap(t *testing.T) {
-	s, _, consumers := newState(t)
+	s, _, _ := newState(t)
 	for name, op := range map[string]tree.Op{
 		"site":     tree.RemoveProvider{Provider: tree.ByName("site"), Subtree: true},
 		"rack":     tree.RemoveProvider{Provider: tree.ByName("rack3"), Subtree: true},
 		"populate": tree.Populate{Providers: []tree.PopulateProvider{{Name: "site"}}},
-		"move":     tree.MoveProvider{Provider: tree.ByName("site"), Parent: tree.ByName("other")},
 		"user":     tree.RemoveUser{Name: "eva", Release: true},
-		"release":  tree.Release{Consumers: consumers[:500]},
 	} {
 		before, peak, steps := liveHeap(), 0, 0
 		batch := s.Batch()
@@ -88,7 +86,7 @@ func TestOrdinaryChangesCostNothing(t *testing.T) {
 		"a move within a tree":          tree.MoveProvider{Provider: tree.ByName("rack1"), Parent: tree.ByName("rack2")},
 		"a missing subtree":             tree.RemoveProvider{Provider: tree.ByName("missing"), Subtree: true},
 		"a user without their claims":   tree.RemoveUser{Name: "eva"},
-		"one release":                   tree.Release{Consumers: consumers[:1]},
+		"a release":                     tree.Release{Consumers: consumers},
 	} {
 		if got := Cost(s, txnOf(op)); got != 0 {
 			t.Errorf("%s: got a cost of %d bytes, want 0", name, got)

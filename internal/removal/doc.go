@@ -6,8 +6,9 @@
 //
 // # Known limits
 //
-// The cost is estimated from the state before the transaction. It omits providers that the transaction first moves
-// into a removed subtree, and consumers that it removes by claiming nothing for them.
+// Claims that a change names cost nothing, so that no release or expiry is refused. Only the change's size limits them.
+//
+// Moves cost nothing, although one to another tree copies each descendant, and one into a removed subtree adds to it.
 //
 // A trial and a real removal that begin at the same moment both count on the same free memory.
 package removal

@@ -65,8 +65,8 @@ type Guard struct {
 	// followersFree is survey.free of the last survey.
 	followersFree atomic.Int64
 
-	mu           sync.Mutex
-	reservations map[tree.UUID]reservation // by request ID
+	mu       sync.Mutex
+	removals map[tree.UUID]time.Time // when each large removal was admitted, by request ID
 }
 
 // Rating returns this node's peer.Hello.Memory.

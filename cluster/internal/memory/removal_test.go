@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-func TestRemovalsShareTheMemoryOfTheSmallestVoter(t *testing.T) {
+func TestAdmitRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := map[string]int64{"0": 900, "1": 100, "2": 0} // the last has an older version
 		g := &Guard{Config: Config{
@@ -35,11 +35,14 @@ func TestRemovalsShareTheMemoryOfTheSmallestVoter(t *testing.T) {
 		admit(1, 101, errs.TooLarge)
 		admit(2, 60, "")
 		admit(2, 60, "")
-		admit(3, 40, "")
 		admit(4, 60, errs.Busy)
 		applied[uuidOf(2)] = true
 		admit(4, 60, "")
-		time.Sleep(reservationTimeout)
+		time.Sleep(removalTimeout)
 		admit(5, 100, "")
+
+		// Retries pass without free memory, whether their removal is applied or takes long to apply.
+		admit(2, 101, "")
+		admit(4, 101, "")
 	})
 }

@@ -254,15 +254,13 @@ func (r *releasedAll) releaseClaims(ctx context.Context, s *session.Session, who
 	return nil
 }
 
-// release releases consumers, except those that have ended meanwhile. It splits a batch that the nodes lack the
-// memory for.
+// release releases consumers, except those that have ended meanwhile.
 func (r *releasedAll) release(ctx context.Context, s *session.Session, consumers []string) error {
 	_, err := s.Release(ctx, consumers...)
-	tooMany := errors.Is(err, client.ErrTooLarge) && len(consumers) > 1
 	switch {
 	case err == nil:
 		r.Released = append(r.Released, consumers...)
-	case client.CodeOf(err) != wire.CodeConsumerNotFound && !tooMany:
+	case client.CodeOf(err) != wire.CodeConsumerNotFound:
 		return err
 	case len(consumers) > 1:
 		half := len(consumers) / 2
