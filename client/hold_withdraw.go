@@ -11,12 +11,9 @@ import (
 // This file frees a lock whose caller has given up, if the cluster could not confirm that in time.
 
 const (
-	// backgroundPeriod is how long a cleanup is retried. The lease is no limit, because each new leader restarts it.
-	backgroundPeriod = time.Hour
-	// backgroundDelay is the longest pause between two attempts.
-	backgroundDelay = 2 * time.Second
-	// maxBackgroundCleanups limits the cleanups of one client. Further claims end with their lease.
-	maxBackgroundCleanups = 1024
+	backgroundPeriod      = time.Hour       // of retries; the lease is no limit, because each new leader restarts it
+	backgroundDelay       = 2 * time.Second // the longest pause between two attempts
+	maxBackgroundCleanups = 1024            // of one client; further claims end with their lease
 )
 
 // cleanUpInBackground calls attempt until it succeeds or is rejected, provided that ctx has abandon.Key.
@@ -26,6 +23,7 @@ func (c *Client) cleanUpInBackground(ctx context.Context, attempt func(context.C
 		return
 	}
 	c.cleanups.Add(1)
+	ctx = context.WithValue(ctx, abandon.Key{}, nil) // a failed attempt must not start another cleanup
 	start := time.Now()
 	var try func()
 	try = func() {

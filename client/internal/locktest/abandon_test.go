@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -64,7 +65,26 @@ func TestReleaseOutlastsOutage(t *testing.T) {
 			store.Always(clienttest.NotApplied)
 			return nil
 		}), nil)
+		c.Close() // must not end the cleanup
 		wantFreeSoon(t, store, c)
+	})
+}
+
+// The first call's claim expires during the outage, so its cleanup meets the claim of the second.
+func TestCleanupSparesLaterCall(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		store.Next(clienttest.LostAnswer)
+		store.Always(clienttest.LostRequest)
+		o := lock.Options{MaxWait: lock.NoWait}
+		wantError(t, lock.Do(t.Context(), c, "a", o, doNothing), context.DeadlineExceeded)
+		synctest.Wait()
+		wantError(t, store.EndHolds(), nil)
+		store.Always(nil)
+		wantError(t, lock.Do(t.Context(), c, "a", o, func(ctx context.Context, _ lock.Term) error {
+			time.Sleep(time.Minute)
+			_, err := lock.Leader(ctx, c, "a")
+			return err
+		}), nil)
 	})
 }
 
