@@ -5,6 +5,7 @@
 // server may have that address, so the caller must check who responds.
 //
 // A look-up takes as long as the system's resolver allows, even if its dial ends sooner. The next dial uses the result.
+// Only the expansion of one name into several peers, in package roster, needs a response within a second.
 //
 // Nothing is stored on disk: a new process needs its name server.
 package redial

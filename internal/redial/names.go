@@ -3,7 +3,6 @@ package redial
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"net/url"
@@ -13,10 +12,11 @@ import (
 	"time"
 )
 
-// All Dialers with the same resolver share their records, so a process waits for a slow name server only once.
+// All Dialers with the same resolver share their records, so that a short probe can follow a slow look-up.
 var (
-	mu      sync.Mutex
-	records = map[key]record{}
+	mu       sync.Mutex
+	records  = map[key]record{}
+	prepared Dialer // makes the look-ups of Prepare
 )
 
 type key struct {
@@ -52,32 +52,16 @@ func (d *Dialer) LookUp(ctx context.Context, host string) []netip.Addr {
 	return found
 }
 
-// LookupHost is like net.Resolver.LookupHost. If ctx ends first, it returns the remembered addresses, if any, and
-// looks host up in the background for the next call.
-func (d *Dialer) LookupHost(ctx context.Context, host string) ([]string, error) {
-	found, err := d.resolver().LookupHost(ctx, host)
-	if e, ok := errors.AsType[*net.DNSError](err); !ok || !e.IsTimeout {
-		return found, err
-	}
-	go d.LookUp(context.Background(), host)
-	for _, addr := range d.recordOf(host).addrs {
-		found = append(found, addr.String())
-		err = nil
-	}
-	return found, err
-}
-
 // Prepare looks up the names that are new among the endpoints, each a URL or host:port. A caller with a short timeout
 // calls it first, so that the timeout measures the endpoint and not the name server. The dial reports any failure.
 func Prepare(ctx context.Context, endpoints ...string) {
-	var d Dialer
 	var wg sync.WaitGroup
 	for _, e := range endpoints {
 		if !strings.Contains(e, "://") {
 			e = "//" + e
 		}
-		if u, err := url.Parse(e); err == nil && d.recordOf(u.Hostname()).addrs == nil {
-			wg.Go(func() { d.LookUp(ctx, u.Hostname()) })
+		if u, err := url.Parse(e); err == nil && !prepared.hasLookedUp(u.Hostname()) {
+			wg.Go(func() { prepared.LookUp(ctx, u.Hostname()) })
 		}
 	}
 	wg.Wait()
@@ -85,9 +69,9 @@ func Prepare(ctx context.Context, endpoints ...string) {
 
 func (d *Dialer) resolver() *net.Resolver { return cmp.Or(d.Net.Resolver, net.DefaultResolver) }
 
-func isName(host string) bool {
-	_, err := netip.ParseAddr(host)
-	return err != nil && host != ""
+func (d *Dialer) hasLookedUp(host string) bool {
+	_, found := d.ownNames.Load(host)
+	return found
 }
 
 func (d *Dialer) recordOf(host string) record {
@@ -106,9 +90,10 @@ func (d *Dialer) noteFailure(host string) {
 }
 
 func (d *Dialer) remember(host string, addrs []netip.Addr) {
-	if !isName(host) {
-		return
+	if _, err := netip.ParseAddr(host); err == nil {
+		return // no name
 	}
+	d.ownNames.Store(host, true)
 	mu.Lock()
 	defer mu.Unlock()
 	if len(records) >= maxNames {

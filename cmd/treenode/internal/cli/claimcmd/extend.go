@@ -22,6 +22,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -147,6 +148,7 @@ func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) err
 
 // lookUpHold returns the hold that ref names, without waiting long for the cluster.
 func lookUpHold(ctx context.Context, s *session.Session, ref string) (wire.Hold, error) {
+	redial.Prepare(ctx, s.Addresses...)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // enough to pass over a node that is down
 	defer cancel()
 	consumer, err := consumerUUID(ctx, s, ref)

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -34,6 +35,9 @@ func withCheckTimeout(ctx context.Context, s *session.Session, fallback time.Dur
 	flags := s.Cmd.Flags()
 	if timeout, err := flags.GetDuration("timeout"); err == nil && flags.Changed("timeout") {
 		return context.WithTimeout(ctx, timeout)
+	}
+	if s.Cloud != nil && !s.Cloud.Authenticated() {
+		fallback *= 4 // both this command and the node may have to look up Keystone and log in
 	}
 	return context.WithTimeout(ctx, fallback)
 }
@@ -220,8 +224,8 @@ func checkCertificates(ctx context.Context, s *session.Session, m wire.Member, f
 		return
 	}
 	// Only the expiry date matters here; clients verify the chain themselves.
-	dialer := tls.Dialer{NetDialer: &net.Dialer{}, Config: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // nothing is sent
-	conn, err := dialer.DialContext(ctx, "tcp", u.Host)
+	config := &tls.Config{InsecureSkipVerify: true} //nolint:gosec // nothing is sent
+	conn, err := new(redial.Dialer).DialTLS(ctx, config, "tcp", u.Host)
 	if err != nil {
 		f.Bad(verdictFail, "certificate", m.ID, "no TLS: "+err.Error(), "check --tls-cert and --tls-key of that node")
 		return

@@ -219,7 +219,7 @@ func (c *Conn) TokenHint() string {
 // clusterHTTP returns an HTTP client for the cluster's nodes.
 func clusterHTTP(tlsConfig *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: (&redial.Dialer{Net: net.Dialer{Timeout: 3 * time.Second}}).DialContext,
+		Proxy: http.ProxyFromEnvironment, DialContext: (&redial.Dialer{Net: net.Dialer{Timeout: 3 * time.Second}, Fresh: true}).DialContext,
 		TLSClientConfig: tlsConfig, TLSHandshakeTimeout: 5 * time.Second, IdleConnTimeout: 90 * time.Second,
 	}}
 }

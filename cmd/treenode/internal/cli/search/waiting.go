@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -32,6 +33,7 @@ func NewWaitPrinter(ctx context.Context, s *session.Session, printLine func(text
 	ctx, cancel := context.WithCancel(ctx)
 	p := &WaitPrinter{session: s, print: printLine}
 	timer := time.AfterFunc(firstOutageProbe, func() {
+		redial.Prepare(ctx, s.Addresses...)
 		outage := s.Outage(ctx)
 		p.mu.Lock()
 		defer p.mu.Unlock()
