@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 const samplePage = `# Figures
@@ -30,6 +32,7 @@ Long ago:
 `
 
 func TestRun(t *testing.T) {
+	slowtest.NeedProgram(t, "bash")
 	page := filepath.Join(t.TempDir(), figuresPage)
 	if err := os.MkdirAll(filepath.Dir(page), 0o700); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
+	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -55,6 +56,7 @@ func TestGPUFlags(t *testing.T) {
 }
 
 func TestRunOnSimulatedGPUs(t *testing.T) {
+	slowtest.NeedProgram(t, "printenv")
 	n := gpuFarm(t)
 	job := func(flags string) (string, string, int) {
 		args := append([]string{"run", "--endpoint", n.URL, "--run-dir", t.TempDir(), "--wait", "0"}, strings.Fields(flags)...)
@@ -84,6 +86,7 @@ func TestRunOnSimulatedGPUs(t *testing.T) {
 }
 
 func TestRunTakesOnlyUsableGPUs(t *testing.T) {
+	slowtest.NeedProgram(t, "printenv")
 	n, dir := withGPUs(t)
 	succeed(t, n, "trait", "create", "CUSTOM_GPU_UNUSABLE")
 	succeed(t, n, "trait", "add", "gpu-0", "CUSTOM_GPU_UNUSABLE")
