@@ -6,11 +6,10 @@ import (
 	"go/parser"
 	"go/token"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // declaredCodes returns the values of all constants of type Code in error.go.
@@ -103,8 +102,8 @@ func TestNullable(t *testing.T) {
 		if err := json.Unmarshal([]byte(c.json), &decoded); err != nil {
 			t.Fatalf("decoding %s: %v", c.json, err)
 		}
-		if diff := cmp.Diff(c.patch, decoded); diff != "" {
-			t.Errorf("decoded %s (-want +got):\n%s", c.json, diff)
+		if !reflect.DeepEqual(decoded, c.patch) {
+			t.Errorf("decoding %s: got %+v, want %+v", c.json, decoded, c.patch)
 		}
 	}
 }
