@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 const printSlackEnv = "TREENODE_TEST_SHOW_SLACK"
@@ -14,9 +15,10 @@ func TestMain(m *testing.M) {
 	if os.Getenv(printSlackEnv) == "" {
 		os.Exit(m.Run())
 	}
-	slack, err := os.ReadFile("/proc/self/timerslack_ns")
+	// Without privileges, only the main thread may read /proc/self/timerslack_ns.
+	slack, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	_, marked := os.LookupEnv(reexecEnv)
-	fmt.Println(strings.TrimSpace(string(slack)), err, marked, os.Args[1:])
+	fmt.Println(slack, err, marked, os.Args[1:])
 }
 
 // The serve command gets the raised slack, its original arguments and no marker
