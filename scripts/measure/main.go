@@ -23,7 +23,6 @@ type workload struct {
 	kills     int
 	providers int
 	watchers  int
-	gzip      bool
 	etcd      string
 }
 
@@ -44,7 +43,6 @@ func run() error {
 	flag.IntVar(&w.kills, "kills", 50, "how many times failover kills or pauses each leader")
 	flag.IntVar(&w.providers, "providers", 100_000, "how many providers large has")
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
-	flag.BoolVar(&w.gzip, "gzip", false, "whether the watchers of treenode ask for compression")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that failover and watchers compare with, or none")
 	flag.Parse()
@@ -108,12 +106,12 @@ func cpuModel() string {
 
 // start starts a cluster with one spare node. Its data is removed with the command's temporary
 // directory.
-func (w workload) start(ctx context.Context, args ...string) (*stage.Cluster, error) {
+func (w workload) start(ctx context.Context) (*stage.Cluster, error) {
 	dir, err := os.MkdirTemp(w.dir, "")
 	if err != nil {
 		return nil, err
 	}
-	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true, Args: args})
+	return stage.StartCluster(ctx, stage.Config{Program: w.binary, Dir: dir, Nodes: w.nodes, Spare: 1, Loopback: true})
 }
 
 // residentKB returns a process's resident memory.

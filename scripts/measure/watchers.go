@@ -91,9 +91,6 @@ func treenodeWatchers(ctx context.Context, w workload) (_ watchFigures, failed e
 		result, err := f.c.Claim(ctx, claim)
 		return result.Index, err
 	}}
-	if w.gzip {
-		s.name = "treenode-gzip"
-	}
 	for _, n := range cluster.Members() {
 		s.endpoints = append(s.endpoints, cluster.Endpoint(n))
 	}

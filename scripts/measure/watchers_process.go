@@ -35,13 +35,8 @@ var errWatchLost = errors.New("the changes are gone")
 // watchReaders watch one project or key at an endpoint, or everything if only is empty. They report each
 // position that they reach. The first report means that the watch has started.
 var watchReaders = map[string]func(endpoint, only string, reached func(uint64)) error{
-	"treenode": func(endpoint, only string, reached func(uint64)) error {
-		return readStream(endpoint, url.Values{}, only, reached)
-	},
-	"treenode-gzip": func(endpoint, only string, reached func(uint64)) error {
-		return readStream(endpoint, url.Values{"compress": {"gzip"}}, only, reached)
-	},
-	"etcd": readEtcdStream,
+	"treenode": readStream,
+	"etcd":     readEtcdStream,
 }
 
 // watcherProcess is a child process that runs runWatchers. In this process, the writers would wait
@@ -166,7 +161,8 @@ func runWatchers(args []string) error {
 }
 
 // readStream receives all events, but parses only their cursors.
-func readStream(endpoint string, query url.Values, project string, reached func(uint64)) error {
+func readStream(endpoint, project string, reached func(uint64)) error {
+	query := url.Values{}
 	if project != "" {
 		query.Set("project", project)
 	}
@@ -178,7 +174,7 @@ func readStream(endpoint string, query url.Values, project string, reached func(
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("watch: %s", resp.Status)
 	}
-	for lines := bufio.NewReaderSize(resp.Body, 64<<10); ; { // net/http decompresses
+	for lines := bufio.NewReaderSize(resp.Body, 64<<10); ; {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			return err
