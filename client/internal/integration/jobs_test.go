@@ -75,6 +75,19 @@ func TestCanceledHoldKeepsItsClaimUntilItStops(t *testing.T) {
 	})
 }
 
+func TestErrorOfCanceledHoldNamesTheCanceler(t *testing.T) {
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		ctx := client.WithJobID(jobid.WithKind(t.Context(), jobid.Foreground), train.ID)
+		h := must(c.Hold(ctx, gpus(1), client.HoldOptions{}))(t)
+		must(c.CancelJobs(t.Context(), client.JobSelection{Jobs: []string{train.ID}, Login: "bob"}))(t)
+		awaitClosed(t, h.Lost())
+		e := wantError(t, h.Err(), wire.NotApplied, wire.CodeDeadline)
+		if want := "the job was canceled by bob"; e.Message != want {
+			t.Errorf("got the message %q, want %q", e.Message, want)
+		}
+	})
+}
+
 func TestReleaseCancelsAHoldButExpiryDoesNot(t *testing.T) {
 	for _, released := range []bool{true, false} {
 		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
