@@ -100,7 +100,7 @@ function trouble(error, subject) {
 // whoMay says which credentials the default policy accepts.
 const whoMay = () => (authMode() === 'keystone'
   ? ['This needs an administrator or, except for the audit, a reader of the whole system: ', h('code', {}, 'openstack --os-system-scope all token issue -f value -c id')]
-  : 'The role user may see Status, Jobs, Trees, Capacity, Find and Projects. The rest needs an administrator.');
+  : 'The role user may see Status, Jobs, Usage, Trees, Capacity, Find and Projects. The rest needs an administrator.');
 
 // The line under the head says how it is with the node, while it is not well.
 let since = null, others = [];
