@@ -43,10 +43,11 @@ func TestPromotionWaitsForJoinEntry(t *testing.T) {
 }
 
 // A voter that cannot vote or store entries raises the majority without adding to it.
-func TestUnfitMemberIsNotPromoted(t *testing.T) {
+func TestOnlyFitMemberIsPromoted(t *testing.T) {
 	t.Parallel()
 	const last = 1000
 	for name, change := range map[string]func(*peer.Hello){
+		"fit":                       func(*peer.Hello) {},
 		"another server responds":   func(h *peer.Hello) { h.RaftID = "n2@b" },
 		"configured as a non-voter": func(h *peer.Hello) { h.NonVoter = true },
 		"without clearance":         func(h *peer.Hello) { h.Unseated = true },
@@ -59,8 +60,8 @@ func TestUnfitMemberIsNotPromoted(t *testing.T) {
 		w.nodes["n2:1"] = peer.Hello{RaftID: "n2@a", Level: fsm.Level, Last: last, Applied: last}
 		w.change("n2:1", change)
 		err := newPromoter(m).promote(t.Context(), w.servers[1])
-		if got := w.servers[1].Suffrage; err != nil || got != raft.Nonvoter {
-			t.Errorf("%s: got a %v, %v; want a non-voter", name, got, err)
+		if got, want := w.servers[1].Suffrage == raft.Voter, name == "fit"; err != nil || got != want {
+			t.Errorf("%s: promoted = %t, %v; want %t", name, got, err, want)
 		}
 	}
 }

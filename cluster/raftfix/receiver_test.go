@@ -25,10 +25,7 @@ func (f *testFollower) startReceiving(storage Storage, config *raft.Config) {
 	t := f.t
 	t.Helper()
 	network, stopped := simnet.New(1), make(chan struct{})
-	own, other := network.ListenPeer("f:1"), network.ListenPeer("leader:1")
-	own.SetClusterID("pair")
-	own.SetServer("f")
-	other.SetClusterID("pair")
+	own, other := listen(network, "f"), listen(network, "leader")
 	leader := raft.NewNetworkTransportWithLogger(other.Raft(), 1, time.Minute, config.Logger)
 	f.addr, f.leader = peer.StreamTarget("f", "f:1"), leader
 	var err error

@@ -168,11 +168,15 @@ func TestExplainGPUs(t *testing.T) {
 		return e, lack, e.Conditions[lack.Condition]
 	}
 	e, lack, c := explain(oneModel(2, "", 0), "1030 a100* a100")
-	equal(t, "taken", e.Taken, 1)
-	equal(t, "stage", c.Stage, StageCapacity)
-	equal(t, "free GPUs", lack.Free, 1)
-	equal(t, "GPUs of the model", len(lack.Among), 2)
-	equal(t, "amount that would fit", c.Lower, 1)
+	if e.Taken != 1 || c.Stage != StageCapacity {
+		t.Errorf("got %d taken and the stage %v, want 1 and %v", e.Taken, c.Stage, StageCapacity)
+	}
+	if lack.Free != 1 || len(lack.Among) != 2 {
+		t.Errorf("got %d free GPUs of %d, want 1 of 2", lack.Free, len(lack.Among))
+	}
+	if c.Lower != 1 {
+		t.Errorf("got %d as the amount that would fit, want 1", c.Lower)
+	}
 	e, lack, c = explain(oneModel(3, "", 0), "1030 a100 a100")
 	if e.Never != 1 || c.Stage != StageGPUOneModel || lack.Most != 2 {
 		t.Errorf("three of two models: %+v, %+v, %+v", e, lack, c)

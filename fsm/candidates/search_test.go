@@ -266,16 +266,11 @@ func TestInvalidRequests(t *testing.T) {
 		if e.Code != c.code || e.Field != c.field {
 			t.Errorf("got %s at %s, want %s at %s", e.Code, e.Field, c.code, c.field)
 		}
-		equal(t, c.field+": has a value", e.Value != "", e.Code != CodeInvalid)
+		if want := e.Code != CodeInvalid; (e.Value != "") != want {
+			t.Errorf("%s: got the value %q; want a value: %t", c.field, e.Value, want)
+		}
 		if !strings.HasPrefix(e.Error(), c.field+": ") {
 			t.Errorf("got the message %q, want it to start with %s", e.Error(), c.field)
 		}
-	}
-}
-
-func equal[T comparable](t testing.TB, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
 	}
 }
