@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/fsm"
@@ -619,24 +620,26 @@ func TestSyncReportsItsOwnFailure(t *testing.T) {
 }
 
 func TestStalledDiskTimesOut(t *testing.T) {
-	failures, hang := make(chan error, 1), make(chan struct{})
-	w := open(t, t.TempDir(), func(o *Options) {
-		o.Stall = 20 * time.Millisecond
-		o.Failed = func(err error) { failures <- err }
-		o.Cluster = func() string { <-hang; return "c1" }
+	synctest.Test(t, func(t *testing.T) {
+		failures, hang := make(chan error, 1), make(chan struct{})
+		w := open(t, t.TempDir(), func(o *Options) {
+			o.Stall = 20 * time.Millisecond
+			o.Failed = func(err error) { failures <- err }
+			o.Cluster = func() string { <-hang; return "c1" }
+		})
+		var err error
+		for i := uint64(1); err == nil && i < 10*maxQueue; i++ {
+			err = w.Add(testEntry(t, i, 1))
+		}
+		if !errors.Is(err, errStalled) || !errors.Is(<-failures, errStalled) {
+			t.Errorf("error %v", err)
+		}
+		if err := w.Sync(1); !errors.Is(err, errStalled) {
+			t.Errorf("Sync returned %v", err)
+		}
+		close(hang)
+		<-w.done // Close waits only for Stall, and the writer still creates a file
 	})
-	var err error
-	for i := uint64(1); err == nil && i < 10*maxQueue; i++ {
-		err = w.Add(testEntry(t, i, 1))
-	}
-	if !errors.Is(err, errStalled) || !errors.Is(<-failures, errStalled) {
-		t.Errorf("error %v", err)
-	}
-	if err := w.Sync(1); !errors.Is(err, errStalled) {
-		t.Errorf("Sync returned %v", err)
-	}
-	close(hang)
-	<-w.done // Close waits only for Stall, and the writer still creates a file
 }
 
 // FuzzLines feeds arbitrary files to the readers. They must terminate, and must

@@ -121,7 +121,7 @@ func TestNoPermission(t *testing.T) {
 		t.Fatal(err)
 	}
 	foreign := filepath.Join(dir, "foreign.db")
-	mustClose(t, mustOpen(t, foreign, Options{}))
+	mustClose(t, mustOpen(t, foreign, Options{StallTimeout: time.Hour}))
 	if os.Getuid() != 0 {
 		if err := errors.Join(os.Chmod(readOnly, 0o555), os.Chmod(foreign, 0)); err != nil {
 			t.Fatal(err)

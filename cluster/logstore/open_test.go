@@ -12,22 +12,24 @@ import (
 )
 
 func TestMode(t *testing.T) {
-	path := dbPath(t)
-	for _, mode := range []fs.FileMode{0, 0o666, 0o640} {
-		if mode != 0 {
-			if err := os.Chmod(path, mode); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		path := dbPath(t)
+		for _, mode := range []fs.FileMode{0, 0o666, 0o640} {
+			if mode != 0 {
+				if err := os.Chmod(path, mode); err != nil {
+					t.Fatal(err)
+				}
+			}
+			mustClose(t, mustOpen(t, path, Options{}))
+			info, err := os.Stat(path)
+			if err != nil {
 				t.Fatal(err)
 			}
+			if info.Mode() != 0o600 {
+				t.Errorf("mode %v became %v", mode, info.Mode())
+			}
 		}
-		mustClose(t, mustOpen(t, path, Options{}))
-		info, err := os.Stat(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if info.Mode() != 0o600 {
-			t.Errorf("mode %v became %v", mode, info.Mode())
-		}
-	}
+	})
 }
 
 // The lock belongs to the open file, so a second Store in this process is blocked

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -102,46 +103,50 @@ func TestRemovalRestoresVote(t *testing.T) {
 // A voter's data or vote is given up only if a majority of all voters follows this leader without it.
 func TestVoterIsGivenUpOnlyWithMajority(t *testing.T) {
 	t.Parallel()
-	for name, giveUp := range map[string]func(*fakeCluster, *Membership) error{
-		"quarantine": func(_ *fakeCluster, m *Membership) error { return m.confirmDispensable(t.Context(), "n3@a") },
-		"displacement": func(w *fakeCluster, m *Membership) error {
-			return m.displace(t.Context(), w.servers[2], joinRequest{RaftID: "n3@b", Peer: "n3:1"})
-		},
-		"demotion": func(w *fakeCluster, m *Membership) error {
-			return m.takeStep(t.Context(), replacement.Cluster{Servers: w.servers}, replacement.Step{Demote: "n3@a"})
-		},
-	} {
-		for _, c := range []struct {
-			down    string
-			deposed bool
-			want    errs.Code
-		}{{}, {down: "n2:1", want: errs.NotReady}, {deposed: true, want: errs.NotReady}} {
-			w, m := newLeader(t, "n1", "n2", "n3")
-			delete(w.nodes, c.down)
-			w.deposed = c.deposed
-			if err := giveUp(w, m); errs.CodeIn(err) != c.want {
-				t.Errorf("%s with %+v: got %v, want the code %q", name, c, err, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		for name, giveUp := range map[string]func(*fakeCluster, *Membership) error{
+			"quarantine": func(_ *fakeCluster, m *Membership) error { return m.confirmDispensable(t.Context(), "n3@a") },
+			"displacement": func(w *fakeCluster, m *Membership) error {
+				return m.displace(t.Context(), w.servers[2], joinRequest{RaftID: "n3@b", Peer: "n3:1"})
+			},
+			"demotion": func(w *fakeCluster, m *Membership) error {
+				return m.takeStep(t.Context(), replacement.Cluster{Servers: w.servers}, replacement.Step{Demote: "n3@a"})
+			},
+		} {
+			for _, c := range []struct {
+				down    string
+				deposed bool
+				want    errs.Code
+			}{{}, {down: "n2:1", want: errs.NotReady}, {deposed: true, want: errs.NotReady}} {
+				w, m := newLeader(t, "n1", "n2", "n3")
+				delete(w.nodes, c.down)
+				w.deposed = c.deposed
+				if err := giveUp(w, m); errs.CodeIn(err) != c.want {
+					t.Errorf("%s with %+v: got %v, want the code %q", name, c, err, c.want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A notice of a demotion lets a server skip its clearance, so a deposed leader sends none.
 func TestDemotionNoticeNeedsCurrentLeader(t *testing.T) {
 	t.Parallel()
-	sent := errors.New("the notice was sent")
-	for _, c := range []struct{ deposed, promoted, want bool }{{want: true}, {deposed: true}, {promoted: true}} {
-		w, m := newLeader(t, "n1", "n2", "n3")
-		w.deposed, w.askErr = c.deposed, sent
-		w.change("n3:1", func(h *peer.Hello) { h.Unseated = true })
-		demoted := raft.Server{ID: "n3@a", Address: "n3:1", Suffrage: raft.Nonvoter}
-		if !c.promoted {
-			w.servers[2] = demoted
+	synctest.Test(t, func(t *testing.T) {
+		sent := errors.New("the notice was sent")
+		for _, c := range []struct{ deposed, promoted, want bool }{{want: true}, {deposed: true}, {promoted: true}} {
+			w, m := newLeader(t, "n1", "n2", "n3")
+			w.deposed, w.askErr = c.deposed, sent
+			w.change("n3:1", func(h *peer.Hello) { h.Unseated = true })
+			demoted := raft.Server{ID: "n3@a", Address: "n3:1", Suffrage: raft.Nonvoter}
+			if !c.promoted {
+				w.servers[2] = demoted
+			}
+			if err := m.notifyDemoted(t.Context(), demoted); errors.Is(err, sent) != c.want {
+				t.Errorf("%+v: got %v, want a notice: %t", c, err, c.want)
+			}
 		}
-		if err := m.notifyDemoted(t.Context(), demoted); errors.Is(err, sent) != c.want {
-			t.Errorf("%+v: got %v, want a notice: %t", c, err, c.want)
-		}
-	}
+	})
 }
 
 // A new server at the address of an old one ignores the notices for that one.

@@ -161,15 +161,17 @@ func (p scriptedPeers) Call(_ context.Context, _ string, _ peer.Verb, body []byt
 
 // Another server may have taken over a voter's address, and rejects a query that names the voter.
 func TestTermQueryNamesItsServer(t *testing.T) {
-	var got string
-	q := New(fakeCluster{}, scriptedPeers{respond: func(body []byte) ([]byte, error) {
-		got = string(body)
-		return EncodeIndex(2), nil
-	}})
-	q.Follows(2, raft.Server{ID: "1@a"})
-	if got != "1@a" {
-		t.Errorf("the query names %q, want 1@a", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		var got string
+		q := New(fakeCluster{}, scriptedPeers{respond: func(body []byte) ([]byte, error) {
+			got = string(body)
+			return EncodeIndex(2), nil
+		}})
+		q.Follows(2, raft.Server{ID: "1@a"})
+		if got != "1@a" {
+			t.Errorf("the query names %q, want 1@a", got)
+		}
+	})
 }
 
 func TestConfirmationIsNotReused(t *testing.T) {
