@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -90,7 +89,6 @@ func searchSamples(t testing.TB, dir string) (all []string) {
 // A search finds the same records with valid, missing and invalid indexes. Invalid
 // ones are deleted and rebuilt.
 func TestSearchResultIndependentOfIndex(t *testing.T) {
-	slowtest.Skip(t)
 	t.Parallel()
 	dir := largeAudit(t)
 	want := searchSamples(t, dir)
@@ -137,7 +135,6 @@ func TestSearchResultIndependentOfIndex(t *testing.T) {
 // With an index, a search for a name that occurs in one line reads almost no
 // blocks.
 func TestIndexSkipsMostBlocks(t *testing.T) {
-	slowtest.Skip(t)
 	dir := largeAudit(t)
 	buildIndexes(t, dir)
 	keys, marked, blocks := searchKeys([]string{"trait:CUSTOM_17_1"}), 0, 0
@@ -218,7 +215,6 @@ func TestIndexesTrackRotation(t *testing.T) {
 // An index is detected as stale if a crash truncated its file and other lines were
 // written there.
 func TestStaleIndexAfterCrash(t *testing.T) {
-	slowtest.Skip(t)
 	t.Parallel()
 	dir := largeAudit(t)
 	buildIndexes(t, dir)

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // searchAll returns the kind and position of each record from all pages of a query.
@@ -34,7 +32,6 @@ func searchAll(t testing.TB, dir string, q Query) (all []string) {
 // A search returns the same records as a full scan, in reverse order, for any page
 // size and across files, gaps, restarts and rewinds.
 func TestSearchMatchesFullScan(t *testing.T) {
-	slowtest.Skip(t)
 	dir := t.TempDir()
 	w := open(t, dir, smallFiles)
 	w.add(1, 20, 3)

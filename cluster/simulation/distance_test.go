@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -55,7 +54,6 @@ func callIndependently(n int, call func()) (slowest time.Duration) {
 }
 
 func TestCallsWaitOnlyForTheNetwork(t *testing.T) {
-	slowtest.Skip(t)
 	const calls = 400
 	withDistantNodes(t, calls, func(s *scenario) {
 		leader, follower := s.leaderAndFollower()

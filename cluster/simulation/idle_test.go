@@ -6,13 +6,11 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
 // Request ids are judged by the cluster's time, not by that of the last log entry.
 func TestFindClaimOnIdleCluster(t *testing.T) {
-	slowtest.Skip(t)
 	withMachine(t, 2, func(s *scenario) {
 		leader, _ := s.leaderAndFollower()
 		idIn := func(d time.Duration) string {

@@ -18,7 +18,6 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/queue"
 	"github.com/treenode/treenode/internal/simnet"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -330,7 +329,6 @@ func TestReleaseWakesQueue(t *testing.T) {
 // One project fills its share of the queue and leaves. Meanwhile other projects can still wait, and a
 // follower still serves writes and waiting claims.
 func TestFullProjectDoesNotBlockOthers(t *testing.T) {
-	slowtest.Skip(t)
 	withMachine(t, 3, func(s *scenario) {
 		if _, err := s.SetLimit(s.t.Context(), "array", "PGPU", 1); err != nil {
 			s.t.Fatal(err)
@@ -367,7 +365,6 @@ func TestFullProjectDoesNotBlockOthers(t *testing.T) {
 
 // More clients wait at a follower than it keeps requests open at the leader.
 func TestManyWaitingClaimsAtFollower(t *testing.T) {
-	slowtest.Skip(t)
 	withMachine(t, 1, func(s *scenario) {
 		const queued = 160
 		release := s.claimGPUs(1)

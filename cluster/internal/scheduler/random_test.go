@@ -70,9 +70,12 @@ func randomClaim(r *rand.Rand) []option {
 // A claim is rejected at once if it does not fit on the idle farm. Otherwise it is served by the
 // time that all earlier claims have ended, although later ones want everything and keep it.
 func TestRandomClaimWaitsOnlyForEarlierOnes(t *testing.T) {
-	slowtest.Skip(t)
+	seeds := uint64(4)
+	if slowtest.Enabled() {
+		seeds = 40
+	}
 	first := testseed.Get(t)
-	for seed := first; seed < first+40; seed++ {
+	for seed := first; seed < first+seeds; seed++ {
 		r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // a test's
 		f := randomFarm(t, r)
 		idle := f.state
