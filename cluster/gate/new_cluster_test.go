@@ -1,0 +1,31 @@
+package gate
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/treenode/treenode/fsm"
+)
+
+// An older node that joined between the query of the members and the level's entry would halt on that entry.
+func TestJoinWaitsForFirstLevelOfNewCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeCluster{onAllRead: func() {}, applyTime: time.Second}
+		g := New(Config{Replica: c, Members: c, Log: hclog.NewNullLogger(), Newest: fsm.Level})
+		go func() {
+			time.Sleep(c.applyTime / 2)
+			g.Lock()
+			defer g.Unlock()
+			c.record("joined")
+		}()
+		g.BeginByNewest(t.Context())
+		synctest.Wait()
+		if want := []string{"applied", "joined"}; !slices.Equal(c.events, want) {
+			t.Errorf("got the events %q, want %q", c.events, want)
+		}
+	})
+}
