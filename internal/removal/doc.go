@@ -10,5 +10,7 @@
 //
 // Moves cost nothing, although one to another tree copies each descendant, and one into a removed subtree adds to it.
 //
+// If overlapping removals in one change add up to more records than exist, the later operations cost nothing.
+//
 // A trial and a real removal that begin at the same moment both count on the same free memory.
 package removal
