@@ -242,7 +242,9 @@ func providerMove() *cobra.Command {
 			if hasParent && parent == "" {
 				return cmdutil.Usagef("--parent: must not be empty; use --to-root to make a root")
 			}
-			return s.ShowResult(s.MoveProvider(ctx, args[0], parent))
+			result, err := s.MoveProvider(ctx, args[0], parent)
+			s.WarnIfNovaMoved(ctx, result.Changes)
+			return s.ShowResult(result, err)
 		}),
 	}
 	cmd.Flags().StringVar(&parent, "parent", "", "UUID or name of the parent")
