@@ -176,10 +176,9 @@ func (g *Gate) raise(level int, entry func(tree.Time) []byte, done chan<- struct
 	}
 }
 
-// targetLevels lists the levels that a leader tries to raise the log to, highest first. The others are
-// fallbacks: each enables its version of the state machine's rules even if some member does not support
-// the newest level.
-var targetLevels = [...]int{fsm.Level, fsm.LevelJobs, fsm.LevelLab, fsm.LevelOwnHolds, fsm.LevelCordons}
+// lowestTarget is the lowest level that has an entry of its own. A leader tries each level from the newest
+// down to this one, so that the cluster uses the newest rules that all its members support.
+const lowestTarget = fsm.LevelGenerations
 
 // KeepNewest raises the log to this version's level as soon as every member supports it, so that the
 // state machine uses its newest rules. It retries until it succeeds or ctx ends.
@@ -202,10 +201,10 @@ func (g *Gate) KeepNewest(ctx context.Context) {
 	}
 }
 
-// raiseToNewest raises the log to the highest target level that all members support. If this node
+// raiseToNewest raises the log to the highest level that all members support. If this node
 // supports a higher one, the error says why that level was not reached.
 func (g *Gate) raiseToNewest(ctx context.Context) (firstErr error) {
-	for _, level := range targetLevels {
+	for level := fsm.Level; level >= lowestTarget; level-- {
 		if g.Level() >= level {
 			break
 		}
@@ -236,7 +235,7 @@ func (g *Gate) BeginByNewest(ctx context.Context) {
 	g.Lock()
 	defer g.Unlock()
 	at, err := g.Stamp()
-	for _, level := range targetLevels {
+	for level := fsm.Level; level >= lowestTarget; level-- {
 		if err != nil || g.Level() >= level {
 			return
 		}
