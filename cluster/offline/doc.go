@@ -22,9 +22,10 @@
 //
 // # Known limits
 //
-// The numbers are raised by a practical margin, not a guaranteed one. If a provider
+// Generations are raised by a practical margin, not a guaranteed one. If a provider
 // or consumer changed more than a thousand times a second ever since the state was
-// taken, a client of the old cluster could overwrite it. A provider that was
+// taken, a client of the old cluster could overwrite it. The same holds if two
+// restores in a row use archives of the same age in seconds. A provider that was
 // created after the state was taken, and is created again, starts at generation 0
 // as before. And nothing prevents a majority of the old members from running the
 // old cluster if they return.

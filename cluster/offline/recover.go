@@ -20,8 +20,7 @@ type Recovery struct {
 	// Advertise and Progress are as in Restoration.
 	Advertise string
 	Progress  func(bytes int64)
-	// Raise is how much the numbers are raised. The zero value selects RaiseSince
-	// the newest entry.
+	// Raise is how much the numbers are raised. The zero value selects DefaultRaise.
 	Raise fsm.Raise
 	// Now is the current time.
 	Now time.Time
@@ -72,7 +71,7 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 		return Founded{}, err
 	}
 	if r.Raise == (fsm.Raise{}) {
-		r.Raise = RaiseSince(LastTime(v), r.Now)
+		r.Raise = DefaultRaise(v, LastTime(v), r.Now)
 	}
 	if r.Advertise == "" {
 		r.Advertise = defaultAdvertise

@@ -29,7 +29,25 @@ const (
 	RaiseIndexFactor = 100
 )
 
-// RaiseSince returns the raise for a state that was taken at the given time.
+// maxExactJSON is the limit below which every JSON decoder reads an integer exactly.
+const maxExactJSON = 1 << 53
+
+// DefaultRaise returns the raise for the state v, which was taken at the given time.
+//
+// It sets the revision, from which fences are taken, to now in microseconds since 1970. No cluster
+// commits a million transactions a second, so that number exceeds the revision of every earlier
+// cluster, whichever archive that one came from. Adding a margin would break this for the next restore.
+// If the revision is already greater, as with a clock that is behind, the result is that of RaiseSince.
+func DefaultRaise(v *fsm.View, taken, now time.Time) fsm.Raise {
+	raise := RaiseSince(taken, now)
+	if target := uint64(max(0, now.UnixMicro())); target > v.Tree.Revision() {
+		raise.Index = target - v.Tree.Revision()
+	}
+	return raise
+}
+
+// RaiseSince returns a raise that depends only on the age of a state that was taken at the given time.
+// It may not exceed the raise of an earlier restore; see DefaultRaise.
 func RaiseSince(taken, now time.Time) fsm.Raise {
 	seconds := max(0, int64(now.Sub(taken)/time.Second))
 	return RaiseBy(RaiseLeast + RaisePerSecond*uint64(seconds))
@@ -114,6 +132,11 @@ func Restore(r Restoration) (Founded, error) {
 
 // create writes the new cluster's files and moves them into place.
 func (f newCluster) create(raise fsm.Raise) (Founded, error) {
+	// A state that is already past the limit must stay usable.
+	if highest := max(f.view.Index, f.view.Tree.Revision()); highest < maxExactJSON && raise.Index >= maxExactJSON-highest {
+		return Founded{}, fail(cluster.CodeInvalid, nil, "raising the index and the revision by %d would take them to 2^53, "+
+			"beyond the exact numbers of JSON; check this machine's clock, or give a smaller --generation-step", raise.Index)
+	}
 	var err error
 	f.view, err = f.view.Raised(raise)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/offline"
@@ -88,6 +89,7 @@ func TestRestore(t *testing.T) {
 	refuse(cmdutil.ExitUsage, "generation-step", path, "--node-id", "n1", "--data-dir", at, "--generation-step", "0")
 	refuse(cmdutil.ExitUsage, "not empty", path, "--node-id", "n1", "--data-dir", dir)
 
+	restoredAt := time.Now()
 	out, errs, code := run(t, "", "restore", path, "--node-id", "n1", "--data-dir", at, "-o", "json")
 	var r datacmd.RestoreResult
 	if err := json.Unmarshal([]byte(out), &r); code != cmdutil.ExitOK || err != nil {
@@ -104,7 +106,10 @@ func TestRestore(t *testing.T) {
 	populateDataDir(t, at, func(node *cluster.Node) {
 		v, err := node.Read(t.Context(), cluster.Linearizable, 0)
 		if err != nil || cluster.Digest(v.Digest()) != r.Cluster.Digest {
-			t.Error("another state", err)
+			t.Fatal("another state", err)
+		}
+		if got, want := v.Tree.Revision(), uint64(restoredAt.UnixMicro()); got < want {
+			t.Errorf("got the revision %d, want at least %d, the time of the restore in microseconds", got, want)
 		}
 	})
 

@@ -39,7 +39,7 @@ func (in *Installation) restoreData(changes *undoLog, uid, gid int) error {
 	changes.watchDir(in.Data)
 	_, err = offline.Restore(offline.Restoration{
 		DataDir: in.Data, NodeID: inv.Name, Advertise: inv.Self().Peer(), Keys: keys,
-		View: inv.Archive.View, Term: inv.Archive.Term, Raise: offline.RaiseSince(inv.Archive.Time, time.Now()),
+		View: inv.Archive.View, Term: inv.Archive.Term, Raise: offline.DefaultRaise(inv.Archive.View, inv.Archive.Time, time.Now()),
 	})
 	if err != nil {
 		return err

@@ -96,7 +96,7 @@ func recoverDirectory(s *session.Session, d *offline.Directory, n newClusterFlag
 	result.Survivor.Uncertain = result.Survivor.Last - min(result.Survivor.Last, r.Committed)
 	advice := ""
 	if accept {
-		raise, err := n.raise(s.Cmd.Flags(), result.Survivor.LastTime)
+		raise, err := n.raise(s.Cmd.Flags())
 		if err != nil {
 			return err
 		}

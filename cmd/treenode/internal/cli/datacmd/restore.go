@@ -33,7 +33,8 @@ func (n *newClusterFlags) add(cmd *cobra.Command, dir string) {
 	f.StringVar(&n.dataDir, "data-dir", "", dir)
 	f.StringVar(&n.advertise, "advertise", "", "host:port at which other nodes reach this one; updated at its first start (default: "+defaultAdvertise(cmd)+")")
 	f.Uint64Var(&n.generationStep, "generation-step", 0, fmt.Sprintf("how much to raise generations; indexes and revisions are "+
-		"raised %d times as much (default: %d, plus %d per second since the data was written)",
+		"raised %d times as much, so fences may not grow (default: %d, plus %d per second since the data was written; "+
+		"the revision is then set from the clock, and fences always grow)",
 		offline.RaiseIndexFactor, offline.RaiseLeast, offline.RaisePerSecond))
 	cmdutil.AddKeyFileFlag(f, &n.keyFile)
 	f.StringP("output", "o", session.Formats[0], strings.Join(session.Formats, ", "))
@@ -47,11 +48,11 @@ func defaultAdvertise(cmd *cobra.Command) string {
 	return "127.0.0.1:8779"
 }
 
-// raise returns how far to raise the generations and indexes of a state from the given time.
-func (n *newClusterFlags) raise(f *pflag.FlagSet, taken time.Time) (fsm.Raise, error) {
+// raise returns the raise that --generation-step asks for, or the zero value without that flag.
+func (n *newClusterFlags) raise(f *pflag.FlagSet) (fsm.Raise, error) {
 	switch {
 	case !f.Changed("generation-step"):
-		return offline.RaiseSince(taken, time.Now()), nil
+		return fsm.Raise{}, nil
 	case n.generationStep == 0:
 		return fsm.Raise{}, cmdutil.Usagef("--generation-step: must not be 0, which would let clients write with generations from the old cluster")
 	case n.generationStep > 1<<53/offline.RaiseIndexFactor:
@@ -109,9 +110,12 @@ func NewRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			raise, err := n.raise(cmd.Flags(), c.Time)
+			raise, err := n.raise(cmd.Flags())
 			if err != nil {
 				return err
+			}
+			if raise == (fsm.Raise{}) {
+				raise = offline.DefaultRaise(v, c.Time, time.Now())
 			}
 			r := offline.Restoration{
 				DataDir: n.dataDir, NodeID: nodeID, Advertise: n.advertise, RaftLog: logstore.Engine(raftLog),

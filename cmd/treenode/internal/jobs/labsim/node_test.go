@@ -210,7 +210,7 @@ func (l *lab) restore(backup []byte, epoch int, downtime time.Duration, rolledBa
 	if first := members[0]; err == nil {
 		_, err = offline.Restore(offline.Restoration{
 			DataDir: first.dataDir(), NodeID: first.name, Advertise: first.peerAddr(),
-			View: view, Term: content.Term, Raise: offline.RaiseSince(content.Time, time.Now()),
+			View: view, Term: content.Term, Raise: offline.DefaultRaise(view, content.Time, time.Now()),
 		})
 	}
 	if err != nil {

@@ -1,0 +1,94 @@
+package offline
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/testseed"
+)
+
+// advance returns v after n more log entries with one transaction each.
+func advance(t *testing.T, v *fsm.View, n uint64) *fsm.View {
+	t.Helper()
+	next, err := v.Raised(fsm.Raise{Index: n})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+// Each new cluster starts from an archive of any earlier one, after a time between a millisecond and days.
+func TestRevisionGrowsAcrossRestores(t *testing.T) {
+	const maxTransactionsPerMilli = 500
+	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	type backup struct {
+		view  *fsm.View
+		taken time.Time
+	}
+	var backups []backup
+	now := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	current := fsm.New(nil).View()
+	run := func() {
+		millis := uint64(1) << random.IntN(28)
+		now = now.Add(time.Duration(millis) * time.Millisecond)
+		current = advance(t, current, random.Uint64N(millis*maxTransactionsPerMilli))
+	}
+	for i := range 1000 {
+		run()
+		backups = append(backups, backup{current, now})
+		run()
+		from := backups[len(backups)-1-random.IntN(min(len(backups), 4))]
+		restored := advance(t, from.view, DefaultRaise(from.view, from.taken, now).Index)
+		if got, last := restored.Tree.Revision(), current.Tree.Revision(); got <= last || got >= maxExactJSON {
+			t.Fatalf("restore %d: got the revision %d, want one above the last cluster's %d and below 2^53", i, got, last)
+		}
+		current = restored
+	}
+}
+
+func TestDefaultRaiseWithClockBehind(t *testing.T) {
+	taken := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	v := advance(t, fsm.New(nil).View(), uint64(taken.UnixMicro()))
+	for _, now := range []time.Time{taken.Add(-time.Hour), time.Unix(-1, 0)} {
+		if got, want := DefaultRaise(v, taken, now), RaiseBy(RaiseLeast); got != want {
+			t.Errorf("at %v: got the raise %+v, want %+v", now, got, want)
+		}
+	}
+}
+
+func TestRestoreKeepsNumbersExactInJSON(t *testing.T) {
+	empty := fsm.New(nil).View()
+	nearLimit := advance(t, empty, maxExactJSON-1000)
+	for name, c := range map[string]struct {
+		view     *fsm.View
+		raise    fsm.Raise
+		rejected bool
+	}{
+		"a step that fits":       {nearLimit, RaiseBy(9), false},
+		"a step that is too big": {nearLimit, RaiseBy(10), true},
+		"a clock in 2300":        {empty, DefaultRaise(empty, time.Now(), time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC)), true},
+		"a state past the limit": {advance(t, empty, maxExactJSON), RaiseBy(1), false},
+	} {
+		dir := filepath.Join(t.TempDir(), "n1")
+		founded, err := Restore(Restoration{DataDir: dir, NodeID: "n1", View: c.view, Raise: c.raise})
+		if !c.rejected {
+			if want := c.view.Index + c.raise.Index; err != nil || founded.Index != want {
+				t.Errorf("%s: got the index %d and the error %v, want %d and no error", name, founded.Index, err, want)
+			}
+			continue
+		}
+		var e *cluster.Error
+		if !errors.As(err, &e) || e.Code != cluster.CodeInvalid {
+			t.Errorf("%s: got the error %v, want the code %v", name, err, cluster.CodeInvalid)
+		}
+		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s: looking for the directory gave the error %v, want it to be absent", name, err)
+		}
+	}
+}
