@@ -8,18 +8,27 @@ import (
 	"syscall"
 )
 
-// obstacleTo names what may have kept req from its node, or returns "". unanswered means that the attempt
-// to connect got no answer.
-func obstacleTo(c *http.Client, req *http.Request, unanswered bool) string {
+// obstacleTo names what may have kept req from its node, or returns "". unresolved means that the node's
+// name has no address yet, and unanswered that the attempt to connect got no answer.
+func obstacleTo(c *http.Client, req *http.Request, unresolved, unanswered bool) string {
 	if t, ok := c.Transport.(*http.Transport); ok && t.Proxy != nil {
 		if proxy, err := t.Proxy(req); err == nil && proxy != nil {
 			return "through the proxy " + proxy.Host + "; to connect directly, add " + req.URL.Hostname() + " to no_proxy"
 		}
 	}
+	if unresolved {
+		return "DNS has not resolved the name " + req.URL.Hostname()
+	}
 	if unanswered {
 		return "no connection: the node is down or not responding, or a firewall blocks its port"
 	}
 	return ""
+}
+
+// awaitsLookup reports whether a request has no connection because the name of its endpoint has no address yet.
+func (c *Client) awaitsLookup(e *endpoint, tracker *connTracker) bool {
+	_, conns, traced := tracker.state()
+	return traced && conns == 0 && c.dialer.Unresolved(e.url)
 }
 
 // isUnanswered reports whether a connection failed as it does if packets are dropped or prohibited.

@@ -73,6 +73,7 @@ const (
 	CertificateRejected Code = "certificate_rejected"
 	ConnectionRefused   Code = "connection_refused"
 	Unreachable         Code = "unreachable"
+	Unresolved          Code = "unresolved" // DNS has no address for the peer's name
 )
 
 // Fault is a code with its description. The zero value means that there is no fault.
@@ -117,6 +118,8 @@ func OfConnection(err error) Code {
 	// handshake, so the alert is about a certificate.
 	case errors.As(err, new(*tls.CertificateVerificationError)), op != nil && op.Op == "remote error":
 		return CertificateRejected
+	case errors.As(err, new(*net.DNSError)):
+		return Unresolved
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return ConnectionRefused
 	case op != nil && op.Op == "dial", netErr != nil && netErr.Timeout(), errors.Is(err, context.DeadlineExceeded):

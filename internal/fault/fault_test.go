@@ -43,6 +43,7 @@ func TestOfConnection(t *testing.T) {
 		{&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, Unreachable},
 		{&net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, Unreachable},
 		{context.DeadlineExceeded, Unreachable},
+		{&net.OpError{Op: "dial", Err: &net.DNSError{IsTimeout: true}}, Unresolved},
 		{&net.OpError{Op: "remote error", Err: errors.New("alert")}, CertificateRejected},
 		{&tls.CertificateVerificationError{Err: errors.New("expired")}, CertificateRejected},
 		{Mark(CertificateRejected, errors.New("revoked")), CertificateRejected},

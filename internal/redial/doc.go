@@ -7,5 +7,7 @@
 // A look-up takes as long as the system's resolver allows, even if its dial ends sooner. The next dial uses the result.
 // Only the expansion of one name into several peers, in package roster, needs a response within a second.
 //
+// A private or fresh Dialer waits for a silent name server, and Unresolved is false, if another has resolved the name before.
+//
 // Nothing is stored on disk: a new process needs its name server.
 package redial

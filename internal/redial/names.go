@@ -26,19 +26,20 @@ type key struct {
 
 // record is what the process knows about a name.
 type record struct {
-	addrs    []netip.Addr // never modified
+	addrs    []netip.Addr // never modified; nil until a look-up succeeds
 	failedAt time.Time    // when LookUp last failed
 }
 
 // LookUp updates the remembered addresses of a host without connecting to it. It returns them, or nil if the look-up
 // fails or has just failed. The caller must not modify them.
 func (d *Dialer) LookUp(ctx context.Context, host string) []netip.Addr {
-	if time.Since(d.recordOf(host).failedAt) < verifyInterval {
+	if r := d.recordOf(host); r.addrs != nil && time.Since(r.failedAt) < verifyInterval {
 		return nil
 	}
+	d.update(host, func(*record) {}) // see Unresolved
 	found, err := d.resolver().LookupNetIP(ctx, "ip", host)
 	if err != nil || len(found) == 0 {
-		d.noteFailure(host)
+		d.update(host, func(r *record) { r.failedAt = time.Now() })
 		return nil
 	}
 	last := d.recordOf(host).addrs
@@ -54,17 +55,38 @@ func (d *Dialer) LookUp(ctx context.Context, host string) []netip.Addr {
 
 // Prepare looks up the names that are new among the endpoints, each a URL or host:port. A caller with a short timeout
 // calls it first, so that the timeout measures the endpoint and not the name server. The dial reports any failure.
+// Prepare waits for at most prepareTimeout, because other endpoints may need no name server.
 func Prepare(ctx context.Context, endpoints ...string) {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
 	var wg sync.WaitGroup
 	for _, e := range endpoints {
-		if !strings.Contains(e, "://") {
-			e = "//" + e
-		}
-		if u, err := url.Parse(e); err == nil && !prepared.hasLookedUp(u.Hostname()) {
-			wg.Go(func() { prepared.LookUp(ctx, u.Hostname()) })
+		if host := hostOf(e); host != "" && !prepared.hasLookedUp(host) {
+			wg.Go(func() { prepared.LookUp(ctx, host) })
 		}
 	}
 	wg.Wait()
+}
+
+// Unresolved reports whether the endpoint, a URL or host:port, has a name whose look-ups are all still running or have
+// failed. It lets a caller whose request has timed out distinguish a silent name server from a silent host.
+func (d *Dialer) Unresolved(endpoint string) bool {
+	mu.Lock()
+	defer mu.Unlock()
+	r, started := records[key{d.resolver(), hostOf(endpoint)}]
+	return started && r.addrs == nil
+}
+
+// hostOf returns the host of a URL or of host:port, or "" if the endpoint is malformed.
+func hostOf(endpoint string) string {
+	if !strings.Contains(endpoint, "://") {
+		endpoint = "//" + endpoint
+	}
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return ""
+	}
+	return u.Hostname()
 }
 
 func (d *Dialer) resolver() *net.Resolver { return cmp.Or(d.Net.Resolver, net.DefaultResolver) }
@@ -80,24 +102,25 @@ func (d *Dialer) recordOf(host string) record {
 	return records[key{d.resolver(), host}]
 }
 
-func (d *Dialer) noteFailure(host string) {
-	mu.Lock()
-	defer mu.Unlock()
-	k := key{d.resolver(), host}
-	if r, ok := records[k]; ok {
-		records[k] = record{addrs: r.addrs, failedAt: time.Now()}
-	}
+func (d *Dialer) remember(host string, addrs []netip.Addr) {
+	d.update(host, func(r *record) {
+		*r = record{addrs: addrs}
+		d.ownNames.Store(host, true)
+	})
 }
 
-func (d *Dialer) remember(host string, addrs []netip.Addr) {
+// update changes the record of host, and creates it if necessary. An IP address gets no record.
+func (d *Dialer) update(host string, change func(*record)) {
 	if _, err := netip.ParseAddr(host); err == nil {
-		return // no name
+		return
 	}
-	d.ownNames.Store(host, true)
 	mu.Lock()
 	defer mu.Unlock()
 	if len(records) >= maxNames {
 		clear(records)
 	}
-	records[key{d.resolver(), host}] = record{addrs: addrs}
+	k := key{d.resolver(), host}
+	r := records[k]
+	change(&r)
+	records[k] = r
 }

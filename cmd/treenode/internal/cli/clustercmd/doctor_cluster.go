@@ -14,8 +14,10 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/digests"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/internal/redial"
@@ -73,16 +75,16 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	}
 	var reached []digests.Member
 	var statuses []wire.Cluster
-	for _, m := range c.Members {
-		prepareNames(ctx, s.Cmd, m.API)
-		if !checkPeerPort(ctx, s, m, f) {
+	nodes := queryMembers(ctx, s, c.Members)
+	for i, m := range c.Members {
+		if !checkPeerPort(m, nodes[i], f) {
 			diagnosis.Member(m, c.Commit, f)
 		}
 		diagnosis.Certificates(m, time.Now(), f)
 		if m.API == "" {
 			continue
 		}
-		if status, ok := checkNode(ctx, s, m, f); ok {
+		if status, ok := checkNode(ctx, s, m, nodes[i], f); ok {
 			statuses = append(statuses, status)
 			if m.Unready == "" {
 				reached = append(reached, digests.Member{ID: m.ID, API: m.API})
@@ -114,8 +116,8 @@ func checkGPUs(ctx context.Context, s *session.Session, f *findings) {
 	if status, err := s.Status(reqCtx, client.StatusFilter{Limit: wire.MaxStatusHosts}); err == nil {
 		diagnosis.SlowDrivers(status.Hosts, f)
 		checkIdleLimit(status.Hosts, f)
-		for _, fault := range render.GPUFaults(status.Hosts) {
-			f.Bad(verdictWarn, "gpus", "", fault.Problem, fault.Remedy)
+		for _, gpu := range render.GPUFaults(status.Hosts) {
+			f.Bad(verdictWarn, "gpus", "", gpu.Problem, gpu.Remedy)
 		}
 	}
 }
@@ -136,7 +138,7 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 	// The probe needs no token, so it also finds a node that cannot verify the caller's.
 	if running, silent := probe.Unready(); found == "" && len(running) > 0 {
 		for _, endpoint := range silent {
-			f.Bad(verdictFail, "endpoint", endpoint, "no answer", "start its machine, or the node on it: `systemctl start treenode`")
+			f.Bad(verdictFail, "endpoint", endpoint, "no answer", cmp.Or(remote.LookupAdvice(endpoint), "start its machine, or the node on it: `systemctl start treenode`"))
 		}
 		found = probe.Cause() + "; a node is running at " + strings.Join(running, ", ") + ", but did not report its status: " + err.Error()
 		fix = "bring back the nodes that do not answer, and see the log of the others (journalctl -u treenode). " +
@@ -147,7 +149,7 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 			found, fix = noneReady, seeNodes
 		}
 	}
-	fix = cmp.Or(s.CredentialHint(probe), fix)
+	fix = cmp.Or(s.CredentialHint(probe), fix, remote.LookupAdvice(s.Addresses...))
 	f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
 		cmp.Or(fix, "check that the nodes are running (systemctl status treenode, which also shows why one has exited), that --endpoint is right, and that no firewall "+
 			"blocks them"))
@@ -155,27 +157,27 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 
 // checkPeerPort reports a member that runs, but that the other nodes can't connect to. It returns false for
 // any other member.
-func checkPeerPort(ctx context.Context, s *session.Session, m wire.Member, f *findings) bool {
-	if m.Healthy || m.Demoted || m.API == "" || !diagnosis.IsConnectionFailure(m) {
+func checkPeerPort(m wire.Member, node endpointStatus, f *findings) bool {
+	if m.Healthy || m.Demoted || !node.isUp() || node.status.NodeID != m.ID {
 		return false
 	}
-	ctx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
-	defer cancel()
-	if status, err := s.Cluster(ctx); err != nil || status.NodeID != m.ID || status.State == "down" {
+	host, port, _ := net.SplitHostPort(m.Peer)
+	fix := "open TCP port " + port + " to the other nodes, in this node's firewall and in any between them (see docs/operating/install.md, \"Firewalls\")"
+	if fault.Code(m.ErrorCode) == fault.Unresolved {
+		fix = "check that DNS resolves " + host + " on the other nodes' machines"
+	} else if !diagnosis.IsConnectionFailure(m) {
 		return false
 	}
-	_, port, _ := net.SplitHostPort(m.Peer)
-	f.Bad(verdictFail, "member", m.ID, "the node is running, but the other nodes can't connect to "+m.Peer+": "+m.Error,
-		"open TCP port "+port+" to the other nodes, in this node's firewall and in any between them (see docs/operating/install.md, \"Firewalls\")")
+	f.Bad(verdictFail, "member", m.ID, "the node is running, but the other nodes can't connect to "+m.Peer+": "+m.Error, fix)
 	return true
 }
 
-// checkNode queries a member directly and returns its status if it responds. A member that its
+// checkNode checks a member's own response, and returns its status if it is healthy. A member that its
 // peers cannot reach may still be able to report why.
-func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findings) (wire.Cluster, bool) {
+func checkNode(ctx context.Context, s *session.Session, m wire.Member, node endpointStatus, f *findings) (wire.Cluster, bool) {
 	reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
 	defer cancel()
-	status, err := s.Cluster(reqCtx)
+	status, err := node.status, node.err
 	if !m.Healthy {
 		hasFault := status.State == "down" || status.Trouble != ""
 		if err == nil && status.NodeID == m.ID && hasFault && !isEndpoint(s, m.API) {
@@ -190,7 +192,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 		f.Bad(verdictFail, "api", m.ID, "the other nodes reach this node, but connecting from here fails: "+found, fix)
 	case err != nil:
 		f.Bad(verdictFail, "api", m.ID, m.API+" is unreachable from here: "+err.Error(),
-			"clients that use this address will fail too: open that port in the firewall, and check --listen and --advertise")
+			cmp.Or(remote.LookupAdvice(m.API), "clients that use this address will fail too: open that port in the firewall, and check --listen and --advertise"))
 	case status.Trouble != "":
 		m.Trouble, m.TroubleCode = status.Trouble, status.TroubleCode
 		diagnosis.TroubleOf(m, f)
@@ -199,7 +201,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, f *findin
 	}
 	diagnosis.Lately(m.ID, status, f)
 	diagnosis.Backups(m.ID, status.Backups, f)
-	if len(m.Certificates) == 0 {
+	if mayRun := err == nil || found != ""; mayRun && len(m.Certificates) == 0 {
 		checkCertificates(reqCtx, s, m, f)
 	}
 	return status, err == nil

@@ -9,9 +9,11 @@ import (
 	"sync"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -49,11 +51,24 @@ func runningEndpoint(all []endpointStatus) *endpointStatus {
 	return best
 }
 
-// queryEndpoints fetches the status of all endpoints concurrently.
+// queryMembers fetches each member's own status concurrently. It does not wait again for a name that has not resolved.
+func queryMembers(ctx context.Context, s *session.Session, members []wire.Member) []endpointStatus {
+	var apis []string
+	for _, m := range members {
+		apis = append(apis, m.API)
+	}
+	prepareNames(ctx, s.Cmd, slices.DeleteFunc(slices.Clone(apis), new(redial.Dialer).Unresolved)...)
+	return queryEndpoints(ctx, s, apis)
+}
+
+// queryEndpoints fetches the status of all endpoints concurrently. An empty endpoint gets an empty status.
 func queryEndpoints(ctx context.Context, s *session.Session, endpoints []string) []endpointStatus {
 	all := make([]endpointStatus, len(endpoints))
 	var wg sync.WaitGroup
 	for i, url := range endpoints {
+		if url == "" {
+			continue
+		}
 		wg.Go(func() {
 			reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, url), s, doctorTimeout)
 			defer cancel()
@@ -150,7 +165,7 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *fin
 // silentEndpointAdvice returns the fix for an endpoint that does not respond.
 func silentEndpointAdvice(endpoint string, members []wire.Member, fromLogin bool) string {
 	if !fromLogin {
-		return "check that node, or remove it from --endpoint"
+		return cmp.Or(remote.LookupAdvice(endpoint), "check that node, or remove it from --endpoint")
 	}
 	var current []string
 	for _, m := range members {

@@ -24,15 +24,15 @@ func (hangingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // An explicit --timeout replaces the limit of each check, whether it is shorter or longer.
 func TestDoctorTimeout(t *testing.T) {
-	const endpoint = "http://node.test:80"
+	const endpoint = "http://127.0.0.1:80"
 	for name, check := range map[string]struct {
 		run       func(context.Context, *session.Session)
 		byDefault time.Duration
 	}{
 		"endpoints": {func(ctx context.Context, s *session.Session) { queryEndpoints(ctx, s, s.Addresses) }, 3 * time.Second},
 		"members":   {func(ctx context.Context, s *session.Session) { _, _, _ = fetchMembers(ctx, s, nil) }, 3 * time.Second},
-		"node": {func(ctx context.Context, s *session.Session) {
-			checkNode(ctx, s, wire.Member{API: endpoint}, &findings{})
+		"nodes": {func(ctx context.Context, s *session.Session) {
+			queryMembers(ctx, s, []wire.Member{{API: endpoint}, {API: endpoint}, {}})
 		}, 3 * time.Second},
 		"digests": {func(ctx context.Context, s *session.Session) {
 			checkDigests(ctx, s, []digests.Member{{API: endpoint}}, &findings{})

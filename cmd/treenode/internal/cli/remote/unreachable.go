@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -19,6 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/internal/founding"
+	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -26,6 +28,16 @@ import (
 // This file finds out why a cluster can't be used, and what to do about it.
 
 const askForLogin = "Ask an administrator for a login line, and run \"treenode login\"."
+
+// LookupAdvice returns advice if DNS has not resolved the name of one of the endpoints, and otherwise "".
+func LookupAdvice(endpoints ...string) string {
+	for _, e := range endpoints {
+		if new(redial.Dialer).Unresolved(e) && proxyFor(e) == nil {
+			return "DNS has not resolved " + bareEndpoint(e) + ": check the name, and that the name servers in /etc/resolv.conf respond"
+		}
+	}
+	return ""
+}
 
 // NoLoginForEndpoint returns the advice for a plain HTTP request to a node that uses TLS.
 func NoLoginForEndpoint() string {
@@ -156,7 +168,9 @@ func (c *Conn) hint(l ProbeResult) string {
 		return "Remedy for " + faults[0].About + ": " + faults[0].Fix + "."
 	}
 	var hosts, ports []string
+	var lookupAdvice string
 	for _, n := range l {
+		lookupAdvice = cmp.Or(lookupAdvice, LookupAdvice(n.endpoint))
 		if u, err := url.Parse(n.endpoint); err == nil {
 			hosts, ports = append(hosts, u.Hostname()), append(ports, u.Port())
 		}
@@ -166,6 +180,8 @@ func (c *Conn) hint(l ProbeResult) string {
 	switch {
 	case l.all(nodeProbe.failedAtProxy):
 		return "To connect directly, add " + strings.Join(slices.Compact(hosts), ",") + " to the variables no_proxy and NO_PROXY."
+	case lookupAdvice != "" && !slices.ContainsFunc(l, nodeProbe.responded):
+		hint = lookupAdvice + "."
 	case l.all(nodeProbe.refused):
 		hint = "The port is closed: no node runs there, or a firewall rejects " + port + "."
 	case l.all(func(n nodeProbe) bool { return n.refused() || n.unanswered() }):
