@@ -6,6 +6,10 @@ import (
 	"github.com/treenode/treenode/cluster/internal/readiness"
 )
 
+// CutOff reports whether the node has been removed from its cluster, or has reached no leader for
+// longer than an ordinary election takes. Its clients should then use another node.
+func (n *Node) CutOff() bool { return n.readiness.CutOff() || n.membership.LeftOut() }
+
 // trialRead is a linearizable read that appears in no metric or trace.
 func (n *Node) trialRead(ctx context.Context) error {
 	index, err := n.quorum.Index(ctx)

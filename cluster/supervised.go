@@ -246,6 +246,12 @@ func (s *Supervised) Ready(ctx context.Context) error {
 	return s.do(func(n *Node) error { return n.Ready(ctx) })
 }
 
+// CutOff calls [Node.CutOff], or returns true if the node is down, as it is after its removal.
+func (s *Supervised) CutOff() bool {
+	n := s.node.Load()
+	return n == nil || n.CutOff()
+}
+
 // Digest is like [Node.Digest], and also works if the node is down.
 func (s *Supervised) Digest(_ context.Context, v *View) ([32]byte, error) { return v.Digest(), nil }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -267,4 +268,33 @@ func TestDryRunIsRefused(t *testing.T) {
 	}
 	r, body = send(t, "POST", serve(t, node, Config{})+"/resource_providers?dry_run=false", "1.20", `{"name":"a"}`)
 	wantStatus(t, 200, r, body)
+}
+
+// cutOffFake is a node that says whether it is cut off.
+type cutOffFake struct {
+	*storetest.Node
+	cutOff bool
+}
+
+func (n cutOffFake) CutOff() bool { return n.cutOff }
+
+func TestOnlyCutOffNodeClosesConnection(t *testing.T) {
+	for _, c := range []struct {
+		failure        cluster.Code
+		cutOff, closes bool
+	}{
+		{cluster.CodeNoLeader, true, true},
+		{cluster.CodeOutcomeUnknown, true, true},
+		{"", true, false},
+		{cluster.CodeNoLeader, false, false},
+		{cluster.CodeBusy, false, false},
+		{errs.MemoryFull, false, false},
+	} {
+		node := cutOffFake{storetest.New(), c.cutOff}
+		node.Fail(c.failure, "injected")
+		resp, _ := send(t, "POST", serve(t, node, Config{})+"/resource_providers", "1.39", `{"name":"a"}`)
+		if resp.Close != c.closes {
+			t.Errorf("failure %q, cut off %v: got close %v, want %v", c.failure, c.cutOff, resp.Close, c.closes)
+		}
+	}
 }

@@ -25,3 +25,11 @@ type Node interface {
 	// Ready returns nil once the node knows a leader and has caught up.
 	Ready(ctx context.Context) error
 }
+
+// cutOffNode is a Node that knows whether it is cut off from its cluster. It is separate because Node is
+// released, and cannot gain methods.
+type cutOffNode interface {
+	CutOff() bool
+}
+
+var _, _ cutOffNode = (*cluster.Node)(nil), (*cluster.Supervised)(nil)

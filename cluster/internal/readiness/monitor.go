@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/signal"
 )
 
@@ -33,11 +34,12 @@ type Monitor struct {
 	// Leader returns the leader's progress, or the zero value if that is unknown or this node leads.
 	Leader func() Progress
 
-	mu           sync.Mutex
-	readErr      error     // of the latest trial read
-	failingSince time.Time // valid if readErr is set
-	progress     Progress  // at the latest comparison
-	behindSince  time.Time // since when the node is behind without progress; zero if it is not
+	mu            sync.Mutex
+	readErr       error     // of the latest trial read
+	failingSince  time.Time // valid if readErr is set
+	noLeaderSince time.Time // since when no leader has confirmed a trial read; zero if one has
+	progress      Progress  // at the latest comparison
+	behindSince   time.Time // since when the node is behind without progress; zero if it is not
 }
 
 // Start watches the node in the background until stop is closed.
@@ -62,6 +64,19 @@ func (m *Monitor) tryRead() {
 		m.failingSince = start
 	}
 	m.readErr = err
+	if errs.CodeIn(err) != errs.NoLeader {
+		m.noLeaderSince = time.Time{}
+	} else if m.noLeaderSince.IsZero() {
+		m.noLeaderSince = start
+	}
+}
+
+// CutOff reports whether the node has reached no leader for longer than an ordinary election takes.
+// A node that only lags behind its leader is not cut off.
+func (m *Monitor) CutOff() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.noLeaderSince.IsZero() && time.Since(m.noLeaderSince) >= unreadyAfter
 }
 
 // compare counts uncommitted entries too: if the majority depends on a stalled node, nothing commits.

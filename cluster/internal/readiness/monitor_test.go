@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
 )
 
 func TestUnready(t *testing.T) {
@@ -62,6 +64,43 @@ func TestUnready(t *testing.T) {
 				synctest.Wait()
 				if reason, stalled := m.Unready(); (reason != "") != c.isUnready || stalled != c.isStalled {
 					t.Errorf("got reason %q, stalled %v; want unready %v, stalled %v", reason, stalled, c.isUnready, c.isStalled)
+				}
+			})
+		})
+	}
+}
+
+func TestCutOff(t *testing.T) {
+	const never = 999
+	for _, c := range []struct {
+		name string
+		// Reads fail because the node lags until lagsUntil, and then for lack of a leader. All are in seconds.
+		lagsUntil, leaderlessUntil, askAt int
+		want                              bool
+	}{
+		{"election", 0, never, 9, false},
+		{"no leader for long", 0, never, 13, true},
+		{"leader is back", 0, 30, 33, false},
+		{"lagging for long", never, never, 99, false},
+		{"election after lagging", 60, never, 65, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				noProgress := func() Progress { return Progress{} }
+				m := &Monitor{Own: noProgress, Leader: noProgress, Read: func(context.Context) error {
+					switch second := int(time.Since(start).Seconds()); {
+					case second < c.lagsUntil:
+						return errs.New(errs.NotReady, nil, "catching up")
+					case second < c.leaderlessUntil:
+						return errs.New(errs.NoLeader, nil, "no leader")
+					}
+					return nil
+				}}
+				m.Start(t.Context().Done())
+				time.Sleep(time.Duration(c.askAt) * time.Second) // virtual time
+				if got := m.CutOff(); got != c.want {
+					t.Errorf("got CutOff %v, want %v", got, c.want)
 				}
 			})
 		})

@@ -77,3 +77,18 @@ func (s *Server) setMembersHeader(out *ResponseWriter, r *http.Request) {
 		out.Header().Set(memberlist.Header, list.Encoded)
 	}
 }
+
+// cutOffNode is a Node that knows whether it is cut off from its cluster.
+type cutOffNode interface {
+	CutOff() bool
+}
+
+var _, _ cutOffNode = (*cluster.Node)(nil), (*cluster.Supervised)(nil)
+
+// closeIfCutOff makes the response the last one on its connection if the node is cut off. A TCP balancer
+// can send only a new connection to another node.
+func (s *Server) closeIfCutOff(out *ResponseWriter) {
+	if node, ok := s.Node.(cutOffNode); ok && node.CutOff() {
+		out.setHeader("Connection", "close")
+	}
+}
