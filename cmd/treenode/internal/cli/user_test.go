@@ -3,11 +3,13 @@ package cli
 import (
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/api"
@@ -72,5 +74,20 @@ func TestUserCommands(t *testing.T) {
 	succeed(t, n, "user", "remove", "ann", "--release")
 	if left := n.Node.View().Tree.NumUsers(); left != 1 || ownerOf(ci) != "" {
 		t.Errorf("%d users are left, and the token for CI is for %q", left, ownerOf(ci))
+	}
+}
+
+// Through a forwarded port, the login line also has the addresses at which other machines reach the nodes.
+func TestUserAddThroughLoopback(t *testing.T) {
+	n := clienttest.New(t)
+	n.Node.Describe = []cluster.Member{
+		{NodeID: "n1", API: "https://192.0.2.1:8778"}, {NodeID: "n2", API: "https://[::1]:8778"}, {NodeID: "n3", API: "http://192.0.2.3:8778"},
+	}
+	withUsers := api.New(n.Node, api.Config{OtherUsers: func(string) string { return "" }})
+	n.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) { withUsers.ServeHTTP(w, r) })
+	out, errs, _ := run(t, "", "user", "add", "ann", "--endpoint", n.URL)
+	l, err := login.Parse(out)
+	if want := []string{"https://192.0.2.1:8778", n.URL}; err != nil || !slices.Equal(l.Endpoints, want) {
+		t.Errorf("got endpoints %q and error %v, want %q: %s", l.Endpoints, err, want, errs)
 	}
 }

@@ -80,6 +80,10 @@ func add(ctx context.Context, s *session.Session, o addOptions) error {
 	if err != nil {
 		return err
 	}
+	var endpoints []string
+	if !o.ci {
+		endpoints = nodesBehindLoopback(ctx, s)
+	}
 	token, err := issue(ctx, s, o, pending)
 	if token == "" {
 		return err
@@ -87,8 +91,7 @@ func add(ctx context.Context, s *session.Session, o addOptions) error {
 	markFounded(s)
 	if err != nil {
 		s.PartialResult = "The change may or may not have been applied. If it was, the token that was printed works.\n" + pending.advice(s)
-		var endpoints []string
-		if stored, ok := s.StoredLogin(); ok {
+		if stored, ok := s.StoredLogin(); ok && endpoints == nil {
 			endpoints = remote.CurrentEndpoints(stored)
 		}
 		return errors.Join(err, show(s, o, token, endpoints))
@@ -96,14 +99,14 @@ func add(ctx context.Context, s *session.Session, o addOptions) error {
 	if o.newToken {
 		updateOwnLogin(ctx, s, o.Name, token)
 	}
-	if err := show(s, o, token, nil); err != nil {
+	if err := show(s, o, token, endpoints); err != nil {
 		return fmt.Errorf("the token was stored, but cannot be printed: %w\n%s", err, pending.advice(s))
 	}
 	return pending.remove()
 }
 
-// show prints a token. Its login line names the given endpoints before those of the session, which is
-// for when the latter have stopped responding.
+// show prints a token. Its login line names the given endpoints before those of the session, which may
+// have stopped responding, or work only on this machine.
 func show(s *session.Session, o addOptions, token string, endpoints []string) (err error) {
 	s.StopProgress()
 	render.MakePrivate(s.Cmd.OutOrStdout(), s.Cmd.ErrOrStderr())
