@@ -25,6 +25,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/jobcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/migratecmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/providercmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/runcmd"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/servecmd"
@@ -97,6 +98,7 @@ func newEmptyRoot() *cobra.Command {
 				return nil // TREENODE_VERSION must not act as --version
 			}
 			err := cmdutil.ApplyEnvironment(cmd)
+			remote.ReserveInput(cmd)
 			// run parses its flags again in a second process, and only one of the two warns.
 			if isFront := cmd.Name() == "run" && !process.IsSupervisor(); !isFront {
 				for _, text := range cmdutil.FlagWarnings(cmd) {

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/pflag"
 
@@ -19,7 +20,7 @@ const MaxTokenFileBytes = 64 << 10
 // addTokenFlags adds the token flags. No flag takes the token itself, because it would be
 // visible in the process list.
 func addTokenFlags(f *pflag.FlagSet) {
-	f.String("token-file", "", "file with your token, readable only by you (or put the token in $"+cmdutil.TokenVariable+")")
+	f.String("token-file", "", "file with your token, readable only by you, or - for standard input (or put the token in $"+cmdutil.TokenVariable+")")
 	f.Bool("token-over-http", false, "allow sending the token to other machines without TLS")
 }
 
@@ -38,14 +39,18 @@ func (s *Settings) tokenOptions() ([]client.Option, error) {
 		return nil, err
 	}
 	read := func() (string, error) { return s.readToken(path) }
-	done := stall.Watch(path, s.warnings)
+	isFile := path != "" && path != standardInput
+	done := func() {}
+	if isFile {
+		done = stall.Watch(path, s.warnings)
+	}
 	token, err := read()
 	done()
 	if err != nil || token == "" {
 		return nil, err
 	}
 	options := []client.Option{client.WithToken(token)}
-	if path != "" {
+	if isFile {
 		current := reload.Value(token, path, s.warnings, read)
 		options = []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current(), nil })}
 	}
@@ -60,11 +65,8 @@ func (s *Settings) tokenOptions() ([]client.Option, error) {
 func (s *Settings) readToken(path string) (string, error) {
 	token, from := input.Variable(s.getenv(cmdutil.TokenVariable)), cmdutil.TokenVariable
 	if path != "" {
-		text, err := auth.ReadPrivate(path, MaxTokenFileBytes)
-		if err != nil {
-			return "", cmdutil.Usagef("--token-file: %w", err)
-		}
-		if token, err = input.Secret(path, text); err != nil {
+		var err error
+		if token, err = s.readTokenFile(path); err != nil {
 			return "", cmdutil.Usagef("--token-file: %w", err)
 		}
 		from = "token-file: " + path
@@ -73,4 +75,18 @@ func (s *Settings) readToken(path string) (string, error) {
 		return "", cmdutil.Usagef("%s: invalid token: only printable ASCII characters without spaces are allowed", from)
 	}
 	return token, nil
+}
+
+func (s *Settings) readTokenFile(path string) (string, error) {
+	if path == standardInput {
+		if s.tokenInput == nil { // stored settings, or a shell's completion
+			return "", errors.New("standard input is not available here")
+		}
+		return s.tokenInput.token()
+	}
+	text, err := auth.ReadPrivate(path, MaxTokenFileBytes)
+	if err != nil {
+		return "", err
+	}
+	return input.Secret(path, text)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
@@ -109,6 +110,9 @@ func addHiddenFlag(cmd *cobra.Command, value *bool, name string) {
 
 // connectHere connects as a job on this machine does.
 func connectHere(ctx context.Context, cmd *cobra.Command, flags *claimFlags) (*session.Session, error) {
+	if remote.InputHoldsToken(cmd) {
+		return nil, cmdutil.Usagef(`"--token-file -" cannot be used to start a job, whose processes need standard input or outlive it; name a file instead`)
+	}
 	ctx, err := withMachineLogin(ctx, flags, cmd.Flags().Changed("wait"))
 	if err != nil {
 		return nil, err
