@@ -35,7 +35,12 @@ type manifest struct {
 		Template       struct {
 			Metadata struct{ Labels map[string]any }
 			Spec     struct {
-				Containers []struct {
+				GraceSeconds int `yaml:"terminationGracePeriodSeconds"`
+				Containers   []struct {
+					Name      string
+					Lifecycle struct {
+						PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
+					}
 					Startup      probe `yaml:"startupProbe"`
 					Env          []struct{ Name, Value string }
 					Ports        []containerPort
@@ -90,6 +95,9 @@ func TestKubernetes(t *testing.T) {
 	if container.Startup.PeriodSeconds*container.Startup.FailureThreshold < 30*60 {
 		t.Error("a pod that reads a large snapshot is killed")
 	}
+	if pause := container.Lifecycle.PreStop.Sleep.Seconds; pause == 0 || pod.Spec.GraceSeconds < pause+30 {
+		t.Errorf("got a preStop pause of %d s and a grace period of %d s, want a pause and 30 s after it", pause, pod.Spec.GraceSeconds)
+	}
 	if pod.Spec.Security.ChangePolicy != "OnRootMismatch" {
 		t.Error("every start changes the modes of the node's files")
 	}
@@ -130,7 +138,7 @@ func TestKubernetes(t *testing.T) {
 	options, flags := 0, servecmd.NewServe().Flags()
 	for _, e := range container.Env {
 		option, ours := strings.CutPrefix(e.Name, cmdutil.EnvPrefix)
-		if !ours {
+		if !ours || option == "CACERT" || option == "ENDPOINTS" { // for "kubectl exec"
 			continue
 		}
 		options++
@@ -150,7 +158,7 @@ func TestKubernetes(t *testing.T) {
 
 // The API certificate that the manual makes covers the service and the name that each pod advertises.
 func TestKubernetesCertificateNames(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/operating/install.md")
+	manual, err := os.ReadFile("../../../../docs/operating/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,6 +184,32 @@ func TestKubernetesCertificateNames(t *testing.T) {
 	for _, name := range names {
 		if err := cert.VerifyHostname(name); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// Empty pods found a cluster only together with all other pods, however many replicas there are.
+func TestKubernetesFoundingNeedsAllPods(t *testing.T) {
+	set := manifests(t)["StatefulSet/treenode"]
+	container, env := set.Spec.Template.Spec.Containers[0], map[string]string{}
+	for _, e := range container.Env {
+		env[e.Name] = e.Value
+	}
+	if got, want := env["TREENODE_BOOTSTRAP_EXPECT"], fmt.Sprint(set.Spec.Replicas); got != want {
+		t.Errorf("got TREENODE_BOOTSTRAP_EXPECT %q, want %q", got, want)
+	}
+	if got, want := strings.Split(env["TREENODE_JOIN"], ","), set.Spec.ServiceName+".$(NAMESPACE).svc:8779"; !slices.Contains(got, want) {
+		t.Errorf("got TREENODE_JOIN %q, want it to include %q", got, want)
+	}
+	text, err := os.ReadFile("../../../../scripts/package/kubernetes/kustomization.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"fieldPath: spec.replicas", "spec.template.spec.containers.[name=" + container.Name + "].env.[name=TREENODE_BOOTSTRAP_EXPECT].value",
+	} {
+		if !bytes.Contains(text, []byte(want)) {
+			t.Errorf("kustomization.yaml lacks %q, so the variable does not follow the replicas", want)
 		}
 	}
 }
