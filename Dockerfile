@@ -23,6 +23,8 @@ USER 65532:65532
 # Unless somebody says otherwise, an audit of a gibibyte at most is kept on the volume.
 # What runs containers starts again whatever ends: a node that was removed stays, unhealthy.
 ENV TREENODE_DATA_DIR=/data TREENODE_DEFAULT_AUDIT_DIR=/data/audit TREENODE_EXIT_WHEN_REMOVED=false
+# "inspect" and "recover" read a temporary copy of the log, and only the volume may be writable.
+ENV TMPDIR=/data
 VOLUME /data
 
 # API and peer port. The API listens on the container's loopback until it is

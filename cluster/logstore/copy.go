@@ -2,11 +2,13 @@ package logstore
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
@@ -20,40 +22,61 @@ import (
 // the copy.
 type Copy struct {
 	*Store
-	dir string
+	dir *os.File
 }
 
 // OpenCopy copies the store at path to the temporary directory and opens the copy.
 // It fails if another process has the store open, and blocks other processes from
 // opening it during the copy. The errors are as for Open, and name the original
-// path. keys may be nil.
+// path. They wrap ErrTempDir if the temporary directory is at fault. keys may be nil.
 func OpenCopy(path string, engine Engine, keys *atrest.Keys) (_ *Copy, err error) {
-	dir, err := os.MkdirTemp("", "treenode-log-")
+	dir, err := newTempDir()
 	if err != nil {
-		return nil, &OpenError{Path: path, Err: err}
+		return nil, tempDirFailure(path, err)
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, os.RemoveAll(dir))
+			err = errors.Join(err, removeTempDir(dir))
 		}
 	}()
-	to := filepath.Join(dir, filepath.Base(path))
+	to := filepath.Join(dir.Name(), filepath.Base(path))
 	if err := copyLocked(path, to, engine); err != nil {
-		return nil, openFailure(path, err)
+		return nil, copyFailure(err, to, path)
 	}
 	inner, err := openInner(to, engine)
 	if err != nil {
-		return nil, withOriginalPath(openFailure(path, err), to, path)
+		return nil, copyFailure(err, to, path)
 	}
 	s, err := New(path, inner, Options{Engine: engine, Keys: atrest.NewRing(keys)})
 	if err != nil {
-		return nil, errors.Join(withOriginalPath(err, to, path), inner.Close())
+		return nil, errors.Join(copyFailure(err, to, path), inner.Close())
 	}
 	return &Copy{s, dir}, nil
 }
 
+// Unlink removes the names of the copy's files, so that the copy ends with the process, even one that is
+// killed. The files stay open, and from then on the store may only be read.
+func (c *Copy) Unlink() {
+	_ = os.RemoveAll(c.dir.Name()) // NFS keeps open files; Close tries again
+}
+
 // Close closes the store and removes the copy.
-func (c *Copy) Close() error { return errors.Join(c.Store.Close(), os.RemoveAll(c.dir)) }
+func (c *Copy) Close() error { return errors.Join(c.Store.Close(), removeTempDir(c.dir)) }
+
+// copyFailure classifies an error from making or opening a copy. A system call that fails is a fault of
+// the temporary directory, unless the error names the original or shows corruption.
+func copyFailure(err error, copied, path string) error {
+	file, named := errors.AsType[*fs.PathError](err)
+	ofOriginal := named && !strings.HasPrefix(file.Path, filepath.Dir(copied))
+	if errors.As(err, new(syscall.Errno)) && !ofOriginal && !errors.As(err, new(*CorruptError)) {
+		return tempDirFailure(path, err)
+	}
+	return withOriginalPath(openFailure(path, err), copied, path)
+}
+
+func tempDirFailure(path string, err error) error {
+	return &OpenError{Path: path, Err: fmt.Errorf("%w: %w", ErrTempDir, err)}
+}
 
 // copyLocked copies a store while holding a shared lock on its database. A writer
 // would hold that lock exclusively.

@@ -79,5 +79,7 @@
 //     goroutine. The earlier check finds all the corruption that our tests could
 //     produce, but a panic in that goroutine would crash the process.
 //   - A file that was too corrupt to open may stay locked until the process exits.
+//   - A process that is killed before Copy.Unlink leaves its copy until the next call
+//     of RemoveAbandonedCopies. If it had copied nothing yet, an empty directory stays.
 //   - Empty data and extensions are read back as nil, and AppendedAt as UTC.
 package logstore

@@ -12,6 +12,8 @@ var (
 	// ErrLocked is wrapped by an *OpenError if another process, or another Store in
 	// this one, has the file open.
 	ErrLocked = errors.New("the file is in use by another process")
+	// ErrTempDir is wrapped by an *OpenError if OpenCopy can't write its copy.
+	ErrTempDir = errors.New("cannot write a temporary copy")
 )
 
 // OpenError reports a file that could not be opened or created. The file is

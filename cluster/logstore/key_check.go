@@ -2,7 +2,6 @@ package logstore
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/metadb"
@@ -14,12 +13,12 @@ import (
 // EngineWAL store at path. Unlike Open, it works while another process has the store open, because it reads a
 // temporary copy of the small metadata file. It returns nil if that can't be read.
 func CheckLatestKey(path string, keys *atrest.Keys) error {
-	dir, err := os.MkdirTemp("", "treenode-log-")
+	dir, err := newTempDir()
 	if err != nil {
 		return nil //nolint:nilerr // Open will check the key
 	}
-	usage := copyUsage(path, dir)
-	if err := os.RemoveAll(dir); err != nil || len(usage) == 0 {
+	usage := copyUsage(path, dir.Name())
+	if err := removeTempDir(dir); err != nil || len(usage) == 0 {
 		return err
 	}
 	return keys.Need(path, usage[len(usage)-1].ref)

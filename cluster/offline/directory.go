@@ -74,7 +74,8 @@ func markDiskFailure(err error) error {
 // OpenDirectory opens a data directory with the given encryption keys, which may be
 // nil. The error is a *cluster.Error. It has CodeInvalid if path is not a data
 // directory, is in use (wrapping logstore.ErrLocked) or needs a missing key
-// (wrapping *atrest.MissingKeyError). It has CodeInternal if the directory is
+// (wrapping *atrest.MissingKeyError), or if the temporary directory is unusable
+// (wrapping logstore.ErrTempDir). It has CodeInternal if the directory is
 // corrupt (wrapping *logstore.CorruptError or *datadir.DamageError).
 func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	d := &Directory{Path: path, keys: keys}
@@ -105,6 +106,9 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	if err != nil {
 		var corrupt *logstore.CorruptError
 		switch {
+		case errors.Is(err, logstore.ErrTempDir):
+			return nil, fail(cluster.CodeInvalid, markDiskFailure(err),
+				"the temporary directory %s is unusable; set TMPDIR to a writable directory with room for a copy of the log", os.TempDir())
 		case errors.As(err, &corrupt):
 			return nil, fail(cluster.CodeInternal, err, "data directory %s is damaged", path)
 		case errors.Is(err, fs.ErrNotExist):
@@ -112,6 +116,7 @@ func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 		}
 		return nil, fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s can't be read", path)
 	}
+	d.log.Unlink()
 	d.first, d.last = d.log.Range()
 	if err := d.findSnapshots(); err != nil {
 		return nil, errors.Join(fail(cluster.CodeInvalid, markDiskFailure(err), "data directory %s can't be read", path), d.log.Close())

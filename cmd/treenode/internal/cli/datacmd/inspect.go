@@ -44,7 +44,8 @@ func NewInspect() *cobra.Command {
 			"entries. If nothing differs although a node halted, suspect its memory.\n\n" +
 			"For encrypted directories, put the keys of both nodes into one file.\n\n" +
 			"Exit codes: 0 intact, or both the same; 1 they differ, or a directory\n" +
-			"contradicts itself; 2 wrong usage, or a directory in use; 3 corrupt.",
+			"contradicts itself; 2 wrong usage, a directory in use, or an unusable $TMPDIR;\n" +
+			"3 corrupt.",
 		Example: "  treenode inspect /var/lib/treenode\n" +
 			"  treenode inspect /var/lib/treenode -o json\n" +
 			"  treenode inspect /var/lib/treenode --entries 100:120\n" +

@@ -45,7 +45,8 @@ func NewRecover() *cobra.Command {
 		Short: "Create a new cluster from a survivor after losing the majority",
 		Long: "Create a new cluster from a surviving node's data directory, when most nodes\n" +
 			"are permanently lost. Stop the node first. Without --accept-data-loss, only\n" +
-			"show what the directory contains.\n\n" +
+			"show what the directory contains. The log is read from a copy, which needs its\n" +
+			"size in $TMPDIR.\n\n" +
 			"Changes that only the lost nodes had are gone. If several nodes survive, use\n" +
 			"the one with the highest last term; among equals, the one with the highest last\n" +
 			"entry.\n\n" +

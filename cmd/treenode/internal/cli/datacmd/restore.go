@@ -121,6 +121,7 @@ func NewRestore() *cobra.Command {
 				DataDir: n.dataDir, NodeID: nodeID, Advertise: n.advertise, RaftLog: logstore.Engine(raftLog),
 				View: v, Term: c.Term, Raise: raise, Keys: keys,
 			}
+			logstore.RemoveAbandonedCopies() // in a container, they are in the data directory, which must be empty
 			owner := cmdutil.OwnerOf(n.dataDir)
 			founded, err := withWriteProgress(s, &r.Progress, func() (offline.Founded, error) { return offline.Restore(r) })
 			if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/flavorfile"
 	"github.com/treenode/treenode/cmd/treenode/internal/node/loglevel"
@@ -86,6 +87,7 @@ func NewServe() *cobra.Command {
 			if c.DataDir == "" {
 				return cmdutil.SettingErrorf("data-dir", "a data directory is required")
 			}
+			logstore.RemoveAbandonedCopies() // in a container, they are in the data directory
 			if !nodeIDGiven && c.NodeID != "" {
 				c.NodeID = cmdutil.NodeID(c.DataDir, c.NodeID, logger)
 			}
