@@ -1,4 +1,4 @@
-# What docker-compose.yml lacks for TLS on both ports: CLUSTER_TLS=1 scripts/cluster up.
+# What docker-compose.yml lacks for TLS on both ports: see docs/operating/compose.md.
 # Each node has a volume with its own certificates only; the CAs' keys are in one
 # that no node sees. scripts/cluster fills them, with "treenode cert".
 

@@ -1,6 +1,7 @@
 # Three nodes on one machine, for trying things out. "docker compose up" builds the image
 # from source if it is missing; after "git pull", add --build.
 # scripts/cluster builds it with this machine's Go, and pulls nothing.
+# docs/operating/compose.md has the steps for TLS, a backup and a recovery.
 # Reads with docker-compose 1.29 and with "docker compose".
 #
 # From the environment or a file .env beside this one:
