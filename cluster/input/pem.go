@@ -62,7 +62,7 @@ func PEM(name string, content []byte) ([]Block, error) {
 		boundary := boundaryPattern.FindStringSubmatch(line)
 		switch {
 		case boundary == nil && corruptBoundaryPattern.MatchString(line):
-			return nil, errorAt(name, lineNum, "a PEM BEGIN or END line is damaged: %q", truncate(line))
+			return nil, errorAt(name, lineNum, "a PEM BEGIN or END line is damaged") // not quoted: it may have a part of a key
 		case boundary == nil && current == nil:
 			continue
 		case boundary == nil:
@@ -94,13 +94,4 @@ func PEM(name string, content []byte) ([]Block, error) {
 		return nil, errorAt(name, 0, "this is not a PEM file: it has no BEGIN line")
 	}
 	return blocks, nil
-}
-
-// truncate shortens a line for use in an error message.
-func truncate(line string) string {
-	const maxLen = 60
-	if len(line) <= maxLen {
-		return line
-	}
-	return strings.ToValidUTF8(line[:maxLen], "") + "…"
 }

@@ -141,9 +141,18 @@ func (v Value) decodeStruct(dst reflect.Value, ignore func(key string) bool) err
 
 func (v Value) unknownKeyError(key string, fields []field) error {
 	if strings.ContainsFunc(key, func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }) {
-		return v.Refuse("unknown key %q: it contains a non-breaking or other special space (such as U+00A0); use an ordinary space", key)
+		return v.Refuse("unknown key %s: it contains a non-breaking or other special space (such as U+00A0); use an ordinary space", v.quoteKey(key))
 	}
-	return v.Refuse("unknown key %q; valid keys are %s", key, namesOf(fields))
+	return v.Refuse("unknown key %s; valid keys are %s", v.quoteKey(key), namesOf(fields))
+}
+
+// quoteKey quotes a key for an error. In a private document, it omits a key that is long enough to be a token.
+func (v Value) quoteKey(key string) string {
+	const minTokenLen = 25
+	if v.doc.private && len(key) >= minTokenLen {
+		return "with a long name"
+	}
+	return fmt.Sprintf("%q", key)
 }
 
 // field describes a struct field that a file can set.

@@ -111,7 +111,7 @@ func (v Value) pairs(depth int) ([]pair, error) {
 			}
 			continue
 		case seen[key.node.Value] && !(i > 0 && isSplitNumber(n.Content[i-1], key.node, value)):
-			return nil, key.Refuse("key %q is given twice", key.node.Value)
+			return nil, key.Refuse("key %s is given twice", v.quoteKey(key.node.Value))
 		}
 		seen[key.node.Value] = true
 		if n := len(all); n > 0 && isSplitNumber(all[n-1].value, key.node, value) {
