@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/internal/setting"
 )
 
@@ -39,14 +40,15 @@ var cipherSuites = []uint16{
 
 // API is the TLS configuration of the API listener. It is safe for concurrent use,
 // but only one goroutine may call Watch.
-type API struct{ files *reloader[apiState] }
+type API struct{ files *fileSet[apiState] }
 
 type apiState struct {
 	pair   *tls.Certificate
 	config *tls.Config
+	expiry time.Time
 }
 
-func (s apiState) certificate() *tls.Certificate { return s.pair }
+func (s apiState) certificate() (*x509.Certificate, time.Time) { return s.pair.Leaf, s.expiry }
 
 // OpenAPI loads the files. An error starts with the name of the flag at fault.
 func OpenAPI(f APIFiles, log hclog.Logger) (*API, error) {
@@ -57,7 +59,8 @@ func OpenAPI(f APIFiles, log hclog.Logger) (*API, error) {
 	if f.Cert == "" {
 		return nil, errors.New(flagTLSCert + ": required if " + flagTLSClientCA + " is set")
 	}
-	files, err := newReloader([]file{cert, key, {flagTLSClientCA, f.ClientCA}}, log, func(c contents) (apiState, error) { return loadAPI(f, c) })
+	load := func(c contents, _ *apiState) (apiState, error) { return loadAPI(f, c) }
+	files, err := openFileSet("api-tls", []file{cert, key, {flagTLSClientCA, f.ClientCA}}, log, load)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +93,26 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 		}
 		config.ClientCAs, config.ClientAuth = poolOf(authorities), tls.VerifyClientCertIfGiven
 	}
-	return apiState{pair, config}, nil
+	return apiState{pair, config, expiryAmong(pair.Leaf, pair.Certificate[1:])}, nil
+}
+
+// expiryAmong returns when c or a CA above it expires, as far as the chain has those CAs. It ignores
+// unrelated certificates. Of several certificates of one CA, the one that lasts longest counts.
+func expiryAmong(c *x509.Certificate, chain [][]byte) time.Time {
+	var issuer *x509.Certificate
+	var rest [][]byte
+	for _, der := range chain {
+		ca, err := x509.ParseCertificate(der)
+		if err != nil || c.CheckSignatureFrom(ca) != nil {
+			rest = append(rest, der)
+		} else if issuer == nil || ca.NotAfter.After(issuer.NotAfter) {
+			issuer = ca
+		}
+	}
+	if issuer == nil {
+		return c.NotAfter
+	}
+	return slices.MinFunc([]time.Time{c.NotAfter, expiryAmong(issuer, rest)}, time.Time.Compare)
 }
 
 // errPeerAtAPI rejects a peer certificate that is used as a client certificate, so
@@ -118,7 +140,10 @@ func (a *API) ServerTLS() *tls.Config {
 
 // Watch reloads changed files at the given interval until ctx ends. Outside tests,
 // pass PollInterval.
-func (a *API) Watch(ctx context.Context, every time.Duration) { a.files.watch(ctx, every) }
+func (a *API) Watch(ctx context.Context, every time.Duration) { a.files.Watch(ctx, every) }
+
+// Reloader returns the reloader of the files.
+func (a *API) Reloader() *reloader.Reloader { return &a.files.Reloader }
 
 // Covers returns nil if the certificate is valid for a host name or address.
 func (a *API) Covers(host string) error { return a.files.value().pair.Leaf.VerifyHostname(host) }
@@ -126,8 +151,8 @@ func (a *API) Covers(host string) error { return a.files.value().pair.Leaf.Verif
 // Hosts returns the names and addresses that the certificate is valid for.
 func (a *API) Hosts() []string { return namesOf(a.files.value().pair.Leaf) }
 
-// Ends returns the expiry time of the current certificate.
-func (a *API) Ends() time.Time { return a.files.value().pair.Leaf.NotAfter }
+// Ends returns when the current certificate expires, or a CA above it in the same file.
+func (a *API) Ends() time.Time { return a.files.value().expiry }
 
 // Issuer returns the common name of the CA that has signed the certificate.
 func (a *API) Issuer() string { return a.files.value().pair.Leaf.Issuer.CommonName }

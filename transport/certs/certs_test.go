@@ -315,13 +315,12 @@ func TestPeerCertificateCannotServeAPI(t *testing.T) {
 // An error starts with the flag at fault, names the file and reveals no key.
 func TestOpenErrors(t *testing.T) {
 	ca, caPair := authority(t, "peers")
-	other, otherPair := authority(t, "others")
+	_, otherPair := authority(t, "others")
 	n1 := must(t)(ca.NewPeer("n1", inAnHour()))
 	client := must(t)(ca.NewClient("c", nil, inAnHour()))
-	list, err := other.Revoke(nil, nil, inAnHour())
-	if err != nil {
-		t.Fatal(err)
-	}
+	forged, _ := pem.Decode(revocationList(t, ca))
+	forged.Bytes[len(forged.Bytes)-1] ^= 1 // in the signature
+	keyOnOneLine := bytes.ReplaceAll(n1.Key, []byte("\n"), []byte(" "))
 	with := func(change func(*PeerFiles)) PeerFiles {
 		f := peerFiles(t, caPair.Cert, n1)
 		change(&f)
@@ -344,7 +343,8 @@ func TestOpenErrors(t *testing.T) {
 		"another CA's":     {with(func(f *PeerFiles) { f.CA = put(otherPair.Cert) }), []string{"peer-cert: ", "unknown authority"}},
 		"a client's":       {peerFiles(t, caPair.Cert, client), []string{"peer-cert: ", "not a peer certificate"}},
 		"another node's":   {peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n2", inAnHour()))), []string{"peer-cert: ", `"n2"`, `"n1"`}},
-		"a foreign CRL":    {with(func(f *PeerFiles) { f.CRL = put(list) }), []string{"peer-crl: ", "the-file", "any of the CAs"}},
+		"key on one line":  {with(func(f *PeerFiles) { f.Key = put(keyOnOneLine) }), []string{"the-file:1: ", "damaged"}},
+		"a forged CRL":     {with(func(f *PeerFiles) { f.CRL = put(forged.Bytes) }), []string{"peer-crl: ", "the-file", "any of the CAs"}},
 		"a CRL that isn't": {with(func(f *PeerFiles) { f.CRL = put([]byte("x")) }), []string{"peer-crl: "}},
 		"too large":        {with(func(f *PeerFiles) { f.CA = put(make([]byte, maxFileBytes+1)) }), []string{"peer-ca: ", "bytes"}},
 	} {
@@ -432,19 +432,23 @@ func TestRotation(t *testing.T) {
 			}
 		}
 	}
+	pollTwice := func(p *Peer) {
+		p.files.Poll(false)
+		p.files.Poll(false)
+	}
 	checkHandshake("at first", true)
 	for i := range peers {
 		write(t, files[i].CA, both)
-		peers[i].files.reload()
+		pollTwice(peers[i])
 		checkHandshake("the new CA is added", true)
 	}
 	for i, id := range []string{"n1", "n2"} {
 		pair := must(t)(newCA.NewPeer(id, inAnHour()))
 		write(t, files[i].Cert, pair.Cert)
-		peers[i].files.reload() // does not match its key yet
+		pollTwice(peers[i]) // does not match its key yet
 		checkHandshake("half a pair", true)
 		write(t, files[i].Key, pair.Key)
-		peers[i].files.reload()
+		pollTwice(peers[i])
 		checkHandshake("a new pair", true)
 	}
 	if strings.Contains(log.String(), "keeping the previous certificates") {
@@ -452,7 +456,7 @@ func TestRotation(t *testing.T) {
 	}
 	for i := range peers {
 		write(t, files[i].CA, newPair.Cert)
-		peers[i].files.reload()
+		pollTwice(peers[i])
 		checkHandshake("the old CA is gone", true)
 	}
 	if changes != 3 {
@@ -466,7 +470,7 @@ func TestRotation(t *testing.T) {
 	// loaded.
 	write(t, files[0].CA, oldPair.Cert)
 	for range 3 {
-		peers[0].files.reload()
+		pollTwice(peers[0])
 	}
 	checkHandshake("a CA that is not its own", true)
 	if n := strings.Count(log.String(), "keeping the previous certificates"); n != 1 || !strings.Contains(log.String(), files[0].Cert) {
@@ -476,7 +480,7 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 3 {
-		peers[1].files.reload()
+		pollTwice(peers[1])
 	}
 	checkHandshake("no key", true)
 	if n := strings.Count(log.String(), "keeping the previous certificates"); n != 2 || !strings.Contains(log.String(), files[1].Key) {
@@ -498,7 +502,7 @@ func TestWatch(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		a.files.watch(t.Context(), time.Millisecond)
+		a.Watch(t.Context(), time.Millisecond)
 	}()
 	t.Cleanup(func() { <-done })
 	second := must(t)(ca.NewServer("second", []string{"second"}, inAnHour()))
@@ -538,8 +542,8 @@ func TestRevokeAccumulates(t *testing.T) {
 	}
 	block, _ := pem.Decode(list)
 	for _, form := range [][]byte{list, block.Bytes} {
-		revoked, err := parseRevoked("crl", form, authorities)
-		if err != nil || len(revoked) != 3 || !revoked[certIDOf(all[0])] {
+		parsed, err := parseRevoked("crl", form, authorities, nil)
+		if revoked := parsed.revoked; err != nil || len(revoked) != 3 || !revoked[certIDOf(all[0])] {
 			t.Errorf("parseRevoked() = %v, %v; want 3 certificates, including the first", revoked, err)
 		}
 	}
@@ -650,7 +654,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_, _ = Describe(b)
 		_, _ = parseAuthorities("f", b)
-		_, _ = parseRevoked("f", b, authorities)
+		_, _ = parseRevoked("f", b, authorities, nil)
 		_, _ = input.KeyPair("f", b, "key", peer.Key)
 		_, _ = input.KeyPair("cert", peer.Cert, "f", b)
 	})

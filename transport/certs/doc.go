@@ -29,7 +29,9 @@
 //
 // # Known limits
 //
-//   - Changes are detected by reading the files every PollInterval.
+//   - Changes are detected by polling; see package reloader.
+//   - A revocation list without a key identifier is attributed to a CA by name. So it is
+//     refused, and not ignored, after its CA has been replaced by one of the same name.
 //   - Loading a certificate outside its validity period is not an error, because
 //     the clock may be wrong at boot. It is logged, and the remote side rejects it.
 //   - There is no OCSP. Revocation lists apply only to peers.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/internal/setting"
 )
 
@@ -32,17 +33,17 @@ func (f PeerFiles) Given() bool { return f != PeerFiles{} }
 // Peer is a node's configuration for mutual TLS with other nodes. It is safe for
 // concurrent use, but only one goroutine may call Watch, and OnChange must be
 // called before that.
-type Peer struct{ files *reloader[peerState] }
+type Peer struct{ files *fileSet[peerState] }
 
 type peerState struct {
 	pair        *tls.Certificate
 	authorities *x509.CertPool
-	revoked     map[certID]bool
-	server      *tls.Config
-	expiry      time.Time
+	revocations
+	server *tls.Config
+	expiry time.Time
 }
 
-func (s peerState) certificate() *tls.Certificate { return s.pair }
+func (s peerState) certificate() (*x509.Certificate, time.Time) { return s.pair.Leaf, s.expiry }
 
 // OpenPeer loads a node's files. The certificate must name nodeID and, apart from
 // its validity period, verify against the node's own CAs, so that a certificate
@@ -56,14 +57,15 @@ func OpenPeer(nodeID string, f PeerFiles, log hclog.Logger) (*Peer, error) {
 	if f.Cert == "" {
 		return nil, errors.New(flagPeerCert + ": required if " + flagPeerCRL + " is set")
 	}
-	files, err := newReloader(append(all, file{flagPeerCRL, f.CRL}), log, func(c contents) (peerState, error) { return loadPeer(nodeID, f, c) })
+	load := func(c contents, current *peerState) (peerState, error) { return loadPeer(nodeID, f, c, current) }
+	files, err := openFileSet("peer-tls", append(all, file{flagPeerCRL, f.CRL}), log, load)
 	if err != nil {
 		return nil, err
 	}
 	return &Peer{files}, nil
 }
 
-func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
+func loadPeer(nodeID string, f PeerFiles, c contents, current *peerState) (peerState, error) {
 	pair, err := input.KeyPair(f.Cert, c[0], f.Key, c[1])
 	if err != nil {
 		return peerState{}, fmt.Errorf("%s, %s: %w", flagPeerCert, flagPeerKey, err)
@@ -73,12 +75,6 @@ func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
 		return peerState{}, setting.Errorf(flagPeerCA, "%w", err)
 	}
 	s := peerState{pair: pair, authorities: poolOf(authorities)}
-	if f.CRL != "" {
-		s.revoked, err = parseRevoked(f.CRL, c[3], authorities)
-		if err != nil {
-			return peerState{}, setting.Errorf(flagPeerCRL, "%w", err)
-		}
-	}
 	chain := []*x509.Certificate{pair.Leaf}
 	for _, der := range pair.Certificate[1:] {
 		intermediate, err := x509.ParseCertificate(der)
@@ -86,6 +82,16 @@ func loadPeer(nodeID string, f PeerFiles, c contents) (peerState, error) {
 			return peerState{}, setting.Errorf(flagPeerCert, "%s: %w", f.Cert, err)
 		}
 		chain = append(chain, intermediate)
+	}
+	if f.CRL != "" {
+		var previous []*x509.RevocationList
+		if current != nil {
+			previous = current.lists
+		}
+		s.revocations, err = parseRevoked(f.CRL, c[3], slices.Concat(authorities, chain[1:]), previous)
+		if err != nil {
+			return peerState{}, setting.Errorf(flagPeerCRL, "%w", err)
+		}
 	}
 	id, err := s.verify(chain, clampToValidity(pair.Leaf, time.Now()))
 	if err == nil && id != nodeID {
@@ -234,7 +240,13 @@ func (p *Peer) OnChange(f func()) { p.files.onChange = f }
 
 // Watch reloads changed files at the given interval until ctx ends. Outside tests,
 // pass PollInterval.
-func (p *Peer) Watch(ctx context.Context, every time.Duration) { p.files.watch(ctx, every) }
+func (p *Peer) Watch(ctx context.Context, every time.Duration) { p.files.Watch(ctx, every) }
+
+// Reloader returns the reloader of the files.
+func (p *Peer) Reloader() *reloader.Reloader { return &p.files.Reloader }
+
+// IgnoredCRL describes a revocation list that has no effect because its CA is not trusted. It returns "" if there is none.
+func (p *Peer) IgnoredCRL() string { return p.files.value().ignored }
 
 // Ends returns when peers will stop accepting the current certificate: its own
 // expiry or that of a CA above it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/treenode/treenode/cluster/input"
 )
@@ -65,23 +66,50 @@ func certIDOf(c *x509.Certificate) certID {
 	return certID{string(c.RawIssuer), c.SerialNumber.String()}
 }
 
-// parseRevoked parses revocation lists in PEM or DER form. Each must be signed by
-// one of the CAs.
-func parseRevoked(path string, b []byte, authorities []*x509.Certificate) (map[certID]bool, error) {
+// revocations is the parsed form of a file of revocation lists.
+type revocations struct {
+	lists   []*x509.RevocationList // the lists in effect
+	revoked map[certID]bool
+	ignored string // see Peer.IgnoredCRL
+}
+
+// parseRevoked parses revocation lists in PEM or DER form. A list of one of the CAs must have that CA's
+// signature. A list of another CA is ignored, because it outlasts the replacement of its CA. If all lists are
+// ignored, the previous ones of the CAs stay in effect, so that a wrong file does not readmit a revoked node.
+func parseRevoked(path string, b []byte, authorities []*x509.Certificate, previous []*x509.RevocationList) (revocations, error) {
 	lists, err := parseCRLs(path, b)
 	if err != nil {
-		return nil, err
+		return revocations{}, err
 	}
-	revoked := map[certID]bool{}
+	r := revocations{revoked: map[certID]bool{}}
 	for _, list := range lists {
-		if !signedByAny(list, authorities) {
-			return nil, fmt.Errorf("%s: the revocation list of %q is not signed by any of the CAs", path, list.Issuer)
-		}
-		for _, e := range list.RevokedCertificateEntries {
-			revoked[certID{string(list.RawIssuer), e.SerialNumber.String()}] = true
+		switch {
+		case signedByAny(list, authorities):
+			r.lists = append(r.lists, list)
+		case slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return namesIssuer(list, a) }):
+			return revocations{}, fmt.Errorf("%s: the revocation list of %q is not signed by any of the CAs", path, list.Issuer)
+		default:
+			r.ignored = fmt.Sprintf("%s: the revocation list of %q is ignored, because the node does not trust the CA that has signed it", path, list.Issuer)
 		}
 	}
-	return revoked, nil
+	if len(r.lists) == 0 {
+		r.lists = slices.DeleteFunc(slices.Clone(previous), func(list *x509.RevocationList) bool { return !signedByAny(list, authorities) })
+	}
+	for _, list := range r.lists {
+		for _, e := range list.RevokedCertificateEntries {
+			r.revoked[certID{string(list.RawIssuer), e.SerialNumber.String()}] = true
+		}
+	}
+	return r, nil
+}
+
+// namesIssuer reports whether a list claims to come from ca. It prefers key identifiers to names,
+// because a new CA often has the name of the old one.
+func namesIssuer(list *x509.RevocationList, ca *x509.Certificate) bool {
+	if len(list.AuthorityKeyId) > 0 && len(ca.SubjectKeyId) > 0 {
+		return bytes.Equal(list.AuthorityKeyId, ca.SubjectKeyId)
+	}
+	return bytes.Equal(list.RawIssuer, ca.RawSubject)
 }
 
 // parseCRLs parses a file of one or more revocation lists.

@@ -1,22 +1,21 @@
 package certs
 
 import (
-	"bytes"
-	"context"
-	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"os"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/internal/setting"
 )
 
 const (
-	// PollInterval is how often the files are checked for changes.
+	// PollInterval is a suitable interval for Watch. A change takes effect at the second poll that sees it.
 	PollInterval = 2 * time.Second
 	// expiryWarning is how long before its expiry a certificate causes a warning,
 	// and warnInterval is how often the warning is repeated.
@@ -30,53 +29,45 @@ type file struct{ flag, path string }
 // contents holds the content of each file in a set, or nil for one without a path.
 type contents [][]byte
 
-func (c contents) equal(d contents) bool { return slices.EqualFunc(c, d, bytes.Equal) }
-
 // certHolder is the parsed form of a set of files.
-type certHolder interface{ certificate() *tls.Certificate }
+type certHolder interface {
+	// certificate returns the node's certificate, and when it or a CA above it expires.
+	certificate() (leaf *x509.Certificate, expiry time.Time)
+}
 
-// reloader holds the most recent valid parse of a set of files. Only one goroutine
-// at a time may reload, but any may read the current value.
-type reloader[T certHolder] struct {
+// fileSet holds the most recent valid parse of a set of files.
+type fileSet[T certHolder] struct {
+	reloader.Reloader
 	files []file
-	parse func(contents) (T, error)
+	// parse also gets the current value, which is nil at first.
+	parse func(c contents, current *T) (T, error)
 	log   hclog.Logger
 	// onChange is called after each reload, but not the initial load. May be nil.
 	onChange func()
 
 	current     atomic.Pointer[T]
-	seen        contents // the source of current
-	bad         contents // the contents that last failed to parse
-	badErr      string   // the last error, to recognize a repeated read failure
-	badLogged   bool     // the failure has been logged
 	nextWarning time.Time
 }
 
-// newReloader loads the files for the first time.
-func newReloader[T certHolder](files []file, log hclog.Logger, parse func(contents) (T, error)) (*reloader[T], error) {
-	w := &reloader[T]{files: files, parse: parse, log: log}
+// openFileSet loads the files for the first time.
+func openFileSet[T certHolder](name string, files []file, log hclog.Logger, parse func(contents, *T) (T, error)) (*fileSet[T], error) {
+	w := &fileSet[T]{files: files, parse: parse, log: log}
 	if w.log == nil {
 		w.log = hclog.NewNullLogger()
 	}
-	c, err := w.read()
-	if err != nil {
+	w.Reloader = reloader.Reloader{Name: name, Read: w.read, Report: w.report, Interdependent: true}
+	if err := w.Load(); err != nil {
 		return nil, err
 	}
-	value, err := parse(c)
-	if err != nil {
-		return nil, err
-	}
-	w.current.Store(&value)
-	w.seen = c
 	w.warnAboutKeyMode()
 	w.warnAboutValidity(time.Now())
 	return w, nil
 }
 
-func (w *reloader[T]) value() T { return *w.current.Load() }
+func (w *fileSet[T]) value() T { return *w.current.Load() }
 
 // read reads all files. An error names the flag of the one at fault.
-func (w *reloader[T]) read() (contents, error) {
+func (w *fileSet[T]) read() (reloader.Version, error) {
 	c := make(contents, len(w.files))
 	for i, f := range w.files {
 		if f.path == "" {
@@ -84,85 +75,55 @@ func (w *reloader[T]) read() (contents, error) {
 		}
 		b, err := readFile(f.path)
 		if err != nil {
-			return nil, setting.Errorf(f.flag, "%w", err)
+			return reloader.Version{}, setting.Errorf(f.flag, "%w", err)
 		}
 		c[i] = b
 	}
-	return c, nil
-}
-
-// watch polls the files until ctx ends.
-func (w *reloader[T]) watch(ctx context.Context, interval time.Duration) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			w.reload()
-			w.warnAboutValidity(now)
+	apply := func() error {
+		value, err := w.parse(c, w.current.Load())
+		if err == nil {
+			w.current.Store(&value)
 		}
+		return err
 	}
+	return reloader.Version{Content: fmt.Appendf(nil, "%x", c), Apply: apply}, nil
 }
 
-// reload loads the files if they have changed. They are replaced one at a time, so
-// a failure is logged only if the next poll sees the same one.
-func (w *reloader[T]) reload() {
-	c, err := w.read()
-	if err == nil && c.equal(w.seen) {
-		w.bad = nil
-		w.badErr = ""
-		w.badLogged = false
-		return
-	}
-	var value T
-	if err == nil {
-		value, err = w.parse(c)
-	}
+// report logs the results of a poll, and calls onChange after a reload.
+func (w *fileSet[T]) report(reloaded bool, err error) {
 	if err != nil {
-		sameContents := w.bad != nil && c.equal(w.bad)
-		sameReadError := c == nil && w.badErr == err.Error()
-		repeated := sameContents || sameReadError
-		if repeated && !w.badLogged {
-			w.log.Error("cannot load the changed certificate files; keeping the previous certificates", "error", err)
-			w.badLogged = true
-		} else if !repeated {
-			w.badLogged = false
-		}
-		w.bad = c
-		w.badErr = err.Error()
-		return
+		w.log.Error("cannot load the changed certificate files; keeping the previous certificates", "error", err)
 	}
-	w.seen = c
-	w.bad = nil
-	w.badErr = ""
-	w.badLogged = false
-	w.current.Store(&value)
-	w.warnAboutKeyMode()
-	if cert := value.certificate(); cert != nil {
-		w.log.Info("reloaded the certificate files", "file", w.files[0].path, "certificate", cert.Leaf.Subject.String(), "ends", cert.Leaf.NotAfter)
+	if reloaded {
+		w.warnAboutKeyMode()
+		leaf, expiry := w.value().certificate()
+		w.log.Info("reloaded the certificate files", "file", w.files[0].path, "certificate", leaf.Subject.String(), "ends", expiry)
 		w.nextWarning = time.Time{}
+		if w.onChange != nil {
+			w.onChange()
+		}
 	}
-	if w.onChange != nil {
-		w.onChange()
-	}
+	w.warnAboutValidity(time.Now())
 }
 
-// warnAboutValidity logs if the certificate is expired, not yet valid or about to
-// expire.
-func (w *reloader[T]) warnAboutValidity(now time.Time) {
-	cert := w.value().certificate()
-	if cert == nil || now.Before(w.nextWarning) {
+// warnAboutValidity logs if the certificate is not yet valid, or if it or a CA above it
+// is expired or about to expire.
+func (w *fileSet[T]) warnAboutValidity(now time.Time) {
+	if now.Before(w.nextWarning) {
 		return
+	}
+	leaf, expiry := w.value().certificate()
+	subject := "the certificate"
+	if expiry.Before(leaf.NotAfter) {
+		subject = "a CA in the certificate's chain"
 	}
 	switch path := w.files[0].path; {
-	case now.After(cert.Leaf.NotAfter):
-		w.log.Error("the certificate has expired", "file", path, "ended", cert.Leaf.NotAfter)
-	case now.Before(cert.Leaf.NotBefore):
-		w.log.Error("the certificate is not valid yet", "file", path, "begins", cert.Leaf.NotBefore)
-	case cert.Leaf.NotAfter.Sub(now) < expiryWarning:
-		w.log.Warn("the certificate expires soon", "file", path, "ends", cert.Leaf.NotAfter)
+	case now.After(expiry):
+		w.log.Error(subject+" has expired", "file", path, "ended", expiry)
+	case now.Before(leaf.NotBefore):
+		w.log.Error("the certificate is not valid yet", "file", path, "begins", leaf.NotBefore)
+	case expiry.Sub(now) < expiryWarning:
+		w.log.Warn(subject+" expires soon", "file", path, "ends", expiry)
 	default:
 		return
 	}
@@ -170,7 +131,7 @@ func (w *reloader[T]) warnAboutValidity(now time.Time) {
 }
 
 // warnAboutKeyMode logs if a private key is accessible to all users.
-func (w *reloader[T]) warnAboutKeyMode() {
+func (w *fileSet[T]) warnAboutKeyMode() {
 	for _, f := range w.files {
 		isKey := f.flag == flagTLSKey || f.flag == flagPeerKey
 		if !isKey || f.path == "" {

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -9,9 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/internal/setting"
 )
 
@@ -49,22 +47,25 @@ func LoadForKeystone(mode Mode, files Files) (*Policy, error) {
 }
 
 func load(d defaults, files Files) (*Policy, error) {
-	p := &Policy{defaults: d, files: files}
-	sources, err := files.read()
-	if err != nil {
+	p := &Policy{}
+	p.reloader.Name = "policy"
+	p.reloader.Read = func() (reloader.Version, error) {
+		sources, err := files.read()
+		apply := func() error {
+			h, err := compile(d, sources)
+			if err == nil {
+				p.current.Store(h)
+			}
+			return err
+		}
+		return reloader.Version{Content: fmt.Appendf(nil, "%q", sources), Apply: apply}, err
+	}
+	if err := p.reloader.Load(); err != nil {
 		return nil, err
 	}
-	h, err := compile(d, sources)
-	if err != nil {
-		return nil, err
-	}
-	p.current.Store(h)
-	p.reload.processed = fingerprint(sources, nil)
-	p.reload.lastSeen = p.reload.processed
+	p.hasFiles = files.File != "" || len(files.Dirs) > 0
 	return p, nil
 }
-
-func (f Files) empty() bool { return f.File == "" && len(f.Dirs) == 0 }
 
 func (f Files) read() ([]ruleFile, error) {
 	var paths []string
@@ -143,35 +144,19 @@ func readFile(path string) ([]byte, error) {
 	return content, err
 }
 
-// digest is a hash of the files' contents at one poll, or of the error from reading them.
-type digest [sha256.Size]byte
-
-func fingerprint(sources []ruleFile, err error) digest {
-	h := sha256.New()
-	for _, t := range sources {
-		fmt.Fprintf(h, "%q %d ", t.path, len(t.content))
-		h.Write(t.content)
+// Reloader returns the reloader of the policy files, or nil if there are none.
+func (p *Policy) Reloader() *reloader.Reloader {
+	if !p.hasFiles {
+		return nil
 	}
-	if err != nil {
-		fmt.Fprintf(h, "error %v", err)
-	}
-	return digest(h.Sum(nil))
-}
-
-// reloadState tracks changes to the policy files between calls to Look.
-type reloadState struct {
-	mu        sync.Mutex
-	processed digest // contents last loaded or rejected
-	lastSeen  digest // contents at the last poll
-	// lastError says why the current files are not in effect. It is nil if they are.
-	lastError atomic.Pointer[string]
+	return &p.reloader
 }
 
 // Trouble returns the reason why the last reload failed and the previous rules are still in effect, or
 // "" if there was no failure.
 func (p *Policy) Trouble() string {
-	if t := p.reload.lastError.Load(); t != nil {
-		return *t
+	if err := p.reloader.Failure(); err != nil {
+		return "the policy's files are not taken, so the previous rules stay in effect: " + err.Error()
 	}
 	return ""
 }
@@ -181,29 +166,13 @@ func (p *Policy) Trouble() string {
 // parse as different rules. If the files are invalid, the current rules stay in effect; Look returns
 // the error once, and Trouble reports it until the files are fixed.
 func (p *Policy) Look(force bool) (reloaded bool, err error) {
-	if p.files.empty() {
+	if !p.hasFiles {
 		return false, nil
 	}
-	p.reload.mu.Lock()
-	defer p.reload.mu.Unlock()
-	sources, err := p.files.read()
-	current := fingerprint(sources, err)
-	stable := current == p.reload.lastSeen
-	p.reload.lastSeen = current
-	if !force && (!stable || current == p.reload.processed) {
-		return false, nil
+	reloaded, err = p.reloader.Poll(force)
+	if force { // the caller wants the outcome, even if nothing has changed
+		err = p.reloader.Failure()
+		reloaded = err == nil
 	}
-	p.reload.processed = current
-	var next *ruleSet
-	if err == nil {
-		next, err = compile(p.defaults, sources)
-	}
-	if err != nil {
-		msg := "the policy's files are not taken, so the previous rules stay in effect: " + err.Error()
-		p.reload.lastError.Store(&msg)
-		return false, err
-	}
-	p.current.Store(next)
-	p.reload.lastError.Store(nil)
-	return true, nil
+	return reloaded, err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/internal/setting"
 	"github.com/treenode/treenode/transport/auth"
 )
@@ -30,10 +31,9 @@ const (
 
 // Policy authorizes actions. It is safe for concurrent use.
 type Policy struct {
-	defaults defaults
-	files    Files
 	current  atomic.Pointer[ruleSet] // nil denies everything
-	reload   reloadState
+	hasFiles bool
+	reloader reloader.Reloader
 }
 
 // ruleSet is an immutable, compiled version of the policy.
@@ -42,14 +42,16 @@ type ruleSet struct {
 	unknown []string
 	// undefined lists rules that are referenced but not defined.
 	undefined []string
+	// overriddenAliases lists the aliases that the files define.
+	overriddenAliases []string
 }
 
 // New returns the policy for mode. The optional file is YAML that maps rule names to expressions, and
 // overrides individual rules. Unrecognized names are not an error, because existing files define helper
 // rules and rules of other releases; see Unknown. A parse error names the line and the rule.
 func New(mode Mode, file []byte) (*Policy, error) {
-	p := &Policy{defaults: defaults{mode: mode}}
-	h, err := compile(p.defaults, []ruleFile{{content: file}})
+	p := &Policy{}
+	h, err := compile(defaults{mode: mode}, []ruleFile{{content: file}})
 	p.current.Store(h)
 	return p, err
 }
@@ -104,6 +106,9 @@ func compile(d defaults, files []ruleFile) (*ruleSet, error) {
 			if _, known := exprs[r.name]; !known && isAction(r.name) && h.rules[r.name] == nil {
 				h.unknown = append(h.unknown, r.name)
 			}
+			if aliases[r.name] != "" && h.rules[r.name] == nil {
+				h.overriddenAliases = append(h.overriddenAliases, r.name)
+			}
 			h.rules[r.name] = r.check
 		}
 	}
@@ -126,29 +131,48 @@ func (h *ruleSet) findUndefined() {
 	if h.rules["default"] != nil {
 		return // the default rule replaces undefined ones
 	}
-	var visit func(check)
-	visit = func(c check) {
-		switch c := c.(type) {
-		case rule:
-			if h.rules[string(c)] == nil && !slices.Contains(h.undefined, string(c)) {
-				h.undefined = append(h.undefined, string(c))
-			}
-		case negation:
-			visit(c.check)
-		case anyOf:
-			for _, operand := range c {
-				visit(operand)
-			}
-		case allOf:
-			for _, operand := range c {
-				visit(operand)
+	for _, c := range h.rules {
+		for _, name := range references(c) {
+			if h.rules[name] == nil && !slices.Contains(h.undefined, name) {
+				h.undefined = append(h.undefined, name)
 			}
 		}
 	}
-	for _, c := range h.rules {
-		visit(c)
-	}
 	slices.Sort(h.undefined)
+}
+
+// references returns the names of the rules that the checks refer to directly.
+func references(checks ...check) (names []string) {
+	for _, c := range checks {
+		switch c := c.(type) {
+		case rule:
+			names = append(names, string(c))
+		case negation:
+			names = append(names, references(c.check)...)
+		case anyOf:
+			names = append(names, references(c...)...)
+		case allOf:
+			names = append(names, references(c...)...)
+		}
+	}
+	return names
+}
+
+// UnusedByPlacement returns the shared rules, such as system_admin_api, that the files override although no action
+// of the Placement API depends on them. In earlier releases of Placement, the default rules did.
+func (p *Policy) UnusedByPlacement() []string {
+	h := p.current.Load()
+	if h == nil {
+		return nil
+	}
+	used := map[string]bool{}
+	for queue := slices.Clone(placementActions); len(queue) > 0; queue = queue[1:] {
+		if name := queue[0]; !used[name] {
+			used[name] = true
+			queue = append(queue, references(h.rules[name])...)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(h.overriddenAliases), func(name string) bool { return used[name] })
 }
 
 // Undefined returns the rules that the files refer to but that are not defined. References to them

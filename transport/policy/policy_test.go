@@ -156,6 +156,21 @@ func TestUnknownRules(t *testing.T) {
 	}
 }
 
+func TestUnusedByPlacement(t *testing.T) {
+	const system = "system_admin_api: 'role:cloud_admin'\n"
+	for file, want := range map[string][]string{
+		"":     nil,
+		system: {"system_admin_api"},
+		system + "admin_or_service_api: 'not rule:ours'\nours: 'rule:ours or rule:system_admin_api'": nil,
+		"project_reader_api: '!'\nadmin_api: '!'":                                                    {"admin_api"},
+	} {
+		p, err := New(Secure, []byte(file))
+		if got := p.UnusedByPlacement(); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q: UnusedByPlacement() = %q with the error %v, want %q", file, got, err, want)
+		}
+	}
+}
+
 // The expected values are OpenStack Placement's decisions for seven callers; 1 means allowed.
 func TestPolicyLanguage(t *testing.T) {
 	callers := []auth.Identity{

@@ -6,6 +6,6 @@
 // owner. A token has the form tn_ID_SECRET. The ID is public and selects the entry, so verifying a
 // token costs one hash. Verified tokens are cached as digests under a per-process key. Both the number
 // of concurrent hashes and the queue for them are limited. Changes to the file take effect within a
-// second; if it becomes unreadable or invalid, the previous entries stay in effect and an error is
-// logged.
+// second; if it becomes unreadable or invalid, the previous entries stay in effect and each distinct
+// error is logged once.
 package statictoken

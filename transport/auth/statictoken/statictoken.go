@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/treenode/treenode/internal/memlimit"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -27,7 +27,7 @@ const (
 	maxConcurrentHashes = 2
 	memoryPerHash       = 256 << 20
 	maxWaiting          = 64
-	// reloadInterval is how often the file is checked for changes.
+	// reloadInterval is how often requests check the file for changes, unless its reloader is watched.
 	reloadInterval = time.Second
 )
 
@@ -46,10 +46,11 @@ type Authenticator struct {
 	// formerlyValid holds tokens that were verified against an earlier version of the file.
 	formerlyValid *lru.Cache[auth.Digest, struct{}]
 
+	reloader *reloader.Reloader
+	file     atomic.Pointer[tokenFile]
+
 	mu        sync.Mutex
 	lastCheck time.Time
-	lastStat  os.FileInfo
-	file      *tokenFile
 }
 
 // tokenFile is one version of the token file. The caches belong to that version, so that no cached
@@ -78,58 +79,63 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 	if err != nil {
 		return nil, err
 	}
-	a.lastStat, err = os.Stat(path)
-	if err != nil {
+	a.reloader = &reloader.Reloader{Name: "tokens", Read: a.read, Report: a.logReload}
+	if err := a.reloader.Load(); err != nil {
 		return nil, err
 	}
-	a.file, err = read(path)
-	return a, err
+	return a, nil
 }
 
-func read(path string) (*tokenFile, error) {
-	text, err := auth.ReadPrivate(path, maxFileBytes)
+// Reloader returns the reloader of the token file. While it is watched, no request reads the file.
+func (a *Authenticator) Reloader() *reloader.Reloader { return a.reloader }
+
+func (a *Authenticator) read() (reloader.Version, error) {
+	text, err := auth.ReadPrivate(a.path, maxFileBytes)
+	return reloader.Version{Content: text, Apply: func() error { return a.apply(text) }}, err
+}
+
+func (a *Authenticator) apply(text []byte) error {
+	entries, err := parse(a.path, text)
 	if err != nil {
-		return nil, err
-	}
-	entries, err := parse(path, text)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	verified, err := lru.New[auth.Digest, *entry](maxVerified)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	rejected, err := lru.New[auth.Digest, struct{}](maxRejected)
-	return &tokenFile{entries, verified, rejected}, err
-}
-
-// current returns the token file, after reloading it if it has changed.
-func (a *Authenticator) current() *tokenFile {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	now := a.now()
-	if now.Sub(a.lastCheck) < reloadInterval {
-		return a.file
+	if err != nil {
+		return err
 	}
-	a.lastCheck = now
-	info, err := os.Stat(a.path)
-	if err == nil && os.SameFile(info, a.lastStat) && info.ModTime().Equal(a.lastStat.ModTime()) && info.Size() == a.lastStat.Size() {
-		return a.file
-	}
-	if err == nil {
-		a.lastStat = info // do not reread an invalid file until it changes
-		var fresh *tokenFile
-		if fresh, err = read(a.path); err == nil {
-			for _, key := range a.file.verified.Keys() {
-				a.formerlyValid.Add(key, struct{}{})
-			}
-			a.file = fresh
-			a.log.Info("reloaded the token file", "tokens", len(fresh.entries))
-			return a.file
+	if previous := a.file.Load(); previous != nil {
+		for _, key := range previous.verified.Keys() {
+			a.formerlyValid.Add(key, struct{}{})
 		}
 	}
-	a.log.Error("cannot read the token file; the previous tokens stay valid", "error", err)
-	return a.file
+	a.file.Store(&tokenFile{entries, verified, rejected})
+	return nil
+}
+
+func (a *Authenticator) logReload(reloaded bool, err error) {
+	if err != nil {
+		a.log.Error("cannot read the token file; the previous tokens stay valid", "error", err)
+	} else if reloaded {
+		a.log.Info("reloaded the token file", "tokens", len(a.file.Load().entries))
+	}
+}
+
+// current returns the token file. If nothing watches the file, current first reloads it when that is due.
+func (a *Authenticator) current() *tokenFile {
+	if a.reloader.Watched() {
+		return a.file.Load()
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if now := a.now(); now.Sub(a.lastCheck) >= reloadInterval {
+		a.lastCheck = now
+		_, _ = a.reloader.Poll(true) // logReload gets the results
+	}
+	return a.file.Load()
 }
 
 var (

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"net/url"
 	"slices"
@@ -52,6 +53,7 @@ func checkCluster(ctx context.Context, s *session.Session, f *findings) {
 	invited := s.TrustsInitAuthority() // older nodes don't say so themselves
 	for i := range all {
 		all[i].status.Invited = all[i].status.Invited || invited
+		diagnosis.Files(all[i].status, f) // even if no node lists the members
 	}
 	ctx, c, err := fetchMembers(ctx, s, all)
 	if err != nil {
@@ -178,6 +180,7 @@ func checkNode(ctx context.Context, s *session.Session, m wire.Member, node endp
 	reqCtx, cancel := withCheckTimeout(client.WithEndpoint(ctx, m.API), s, doctorTimeout)
 	defer cancel()
 	status, err := node.status, node.err
+	diagnosis.Files(status, f) // a failed reload can be why its peers reject it
 	if !m.Healthy {
 		hasFault := status.State == "down" || status.Trouble != ""
 		if err == nil && status.NodeID == m.ID && hasFault && !isEndpoint(s, m.API) {
@@ -237,7 +240,8 @@ func checkCertificates(ctx context.Context, s *session.Session, m wire.Member, f
 	if !ok || len(secured.ConnectionState().PeerCertificates) == 0 {
 		return
 	}
-	diagnosis.Certificate(m, wire.Certificate{Use: "api", Ends: secured.ConnectionState().PeerCertificates[0].NotAfter}, time.Now(), f)
+	first := slices.MinFunc(secured.ConnectionState().PeerCertificates, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	diagnosis.Certificate(m, wire.Certificate{Use: "api", Ends: first.NotAfter}, time.Now(), f)
 }
 
 // expiryMetric matches the metric for a certificate's expiry.

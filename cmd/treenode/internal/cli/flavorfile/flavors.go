@@ -1,10 +1,14 @@
 package flavorfile
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -13,7 +17,7 @@ import (
 	"github.com/treenode/treenode/cluster/input/document"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
-	"github.com/treenode/treenode/internal/setting"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -51,8 +55,12 @@ func (f flavor) question() (wire.Question, error) {
 // list may be at the top level or under the key "flavors". Read warns on standard error of each condition
 // that the questions lack.
 func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
+	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
+	if err != nil {
+		return nil, nil, err
+	}
 	var r reader
-	names, questions, err = r.read(cmd, path)
+	names, questions, err = r.read(file)
 	for _, warning := range r.warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 	}
@@ -65,11 +73,7 @@ type reader struct {
 	warnings   []string
 }
 
-func (r *reader) read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
-	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
-	if err != nil {
-		return nil, nil, err
-	}
+func (r *reader) read(file document.Value) (names []string, questions []wire.Question, err error) {
 	list, isList := file.List()
 	if !isList {
 		var named struct {
@@ -200,46 +204,73 @@ func (r *reader) readNovaFlavor(v document.Value) (name string, q wire.Question,
 	return f.Name, wire.Question{Query: placementQuery(q)}, nil
 }
 
-// Loader validates a flavors file and returns a function with which a node reloads it. It returns
-// nil if path is empty. The warnings of Read are logged at the start, and whenever they change.
-func Loader(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flavor, error), error) {
+// Open loads a node's flavors file. It returns a function that returns the last valid flavors, and the file's
+// reloader. Both are nil if path is empty. The warnings of Read are logged whenever the file is loaded.
+func Open(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flavor, error), *reloader.Reloader, error) {
 	if path == "" {
-		return nil, nil //nolint:nilnil // no flavors file
+		return nil, nil, nil
 	}
-	var logged []string
-	load := func() ([]api.Flavor, error) {
-		// Earlier versions accept empty amounts, and a node must still start after an upgrade.
-		r := reader{allowEmpty: true}
-		flavors, err := r.readServerFlavors(cmd, path)
-		if err == nil && !slices.Equal(r.warnings, logged) {
-			logged = r.warnings
-			for _, warning := range logged {
-				log.Warn(warning, "file", path)
+	var current atomic.Pointer[[]api.Flavor]
+	r := &reloader.Reloader{Name: "flavors"}
+	r.Read = func() (reloader.Version, error) {
+		text, err := readText(cmd, path)
+		apply := func() error {
+			flavors, err := parseServerFlavors(path, text, log)
+			if err == nil {
+				current.Store(&flavors)
 			}
+			return err
 		}
-		return flavors, err
+		return reloader.Version{Content: text, Apply: apply}, err
 	}
-	first, err := load()
+	r.Report = func(_ bool, err error) {
+		if err != nil {
+			log.Error("failed to reload the flavors file; keeping the previous flavors", "error", err)
+		}
+	}
+	if err := r.Load(); err != nil {
+		return nil, nil, cmdutil.SettingErrorf("flavors-file", "%w", err)
+	}
+	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
+		r = nil // standard input and pipes can be read only once
+	}
+	return func() ([]api.Flavor, error) { return *current.Load(), nil }, r, nil
+}
+
+// readText reads enough of a file, or of standard input if path is "-", to detect that it is too large.
+func readText(cmd *cobra.Command, path string) ([]byte, error) {
+	in := cmd.InOrStdin()
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the file: %w", err)
+		}
+		defer f.Close() //nolint:errcheck // opened for reading only
+		in = f
+	}
+	return io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+}
+
+func parseServerFlavors(path string, text []byte, log hclog.Logger) ([]api.Flavor, error) {
+	file, err := cmdutil.ParseDocument(path, bytes.NewReader(text), maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	if path == "-" { // standard input can be read only once
-		return func() ([]api.Flavor, error) { return first, nil }, nil
-	}
-	return load, nil
-}
-
-func (r *reader) readServerFlavors(cmd *cobra.Command, path string) ([]api.Flavor, error) {
-	names, questions, err := r.read(cmd, path)
+	// Earlier versions accept empty amounts, and a node must still start after an upgrade.
+	r := reader{allowEmpty: true}
+	names, questions, err := r.read(file)
 	if err != nil {
-		return nil, setting.Errorf("flavors-file", "%w", err)
+		return nil, err
 	}
 	all := make([]api.Flavor, len(names))
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
-			return nil, cmdutil.SettingErrorf("flavors-file", "%s has two flavors named %q", path, name)
+			return nil, fmt.Errorf("%s has two flavors named %q", path, name)
 		}
 		all[i] = api.Flavor{Name: name, Question: questions[i]}
+	}
+	for _, warning := range r.warnings {
+		log.Warn(warning, "file", path)
 	}
 	return all, nil
 }

@@ -25,8 +25,8 @@ func TestEmptyAmount(t *testing.T) {
 		if _, _, err := Read(&cobra.Command{}, path); (err != nil) != wantRejected {
 			t.Errorf("Read of %s: error %v, want rejected %v", text, err, wantRejected)
 		}
-		if _, err := Loader(&cobra.Command{}, path, hclog.NewNullLogger()); err != nil {
-			t.Errorf("Loader of %s: %v", text, err)
+		if _, _, err := Open(&cobra.Command{}, path, hclog.NewNullLogger()); err != nil {
+			t.Errorf("Open of %s: %v", text, err)
 		}
 	}
 }

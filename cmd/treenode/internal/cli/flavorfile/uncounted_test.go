@@ -50,17 +50,17 @@ func TestReadNamesUncountedConditions(t *testing.T) {
 	}
 }
 
-func TestLoaderLogsUncountedConditionsOnce(t *testing.T) {
+func TestOpenLogsUncountedConditionsOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "flavors.json")
 	writeFlavor(t, path, "pci_passthrough:alias=a100")
 	var log strings.Builder
-	reload, err := Loader(&cobra.Command{}, path, hclog.New(&hclog.LoggerOptions{Output: &log}))
+	_, file, err := Open(&cobra.Command{}, path, hclog.New(&hclog.LoggerOptions{Output: &log}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	writeFlavor(t, path, "hw:numa_nodes=2")
 	for range 2 {
-		if _, err := reload(); err != nil {
+		if _, err := file.Poll(true); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -120,7 +120,7 @@ func NewServe() *cobra.Command {
 					return cmdutil.SettingErrorf("join", "%q is not host:port: %w", addr, err)
 				}
 			}
-			c.Flavors, err = flavorfile.Loader(cmd, flavorsFile, logger)
+			c.Flavors, c.FlavorsReloader, err = flavorfile.Open(cmd, flavorsFile, logger)
 			if err != nil {
 				return err
 			}

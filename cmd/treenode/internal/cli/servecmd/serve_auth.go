@@ -116,7 +116,7 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 		if tokens, err = statictoken.Open(a.tokensFile, attempts, log.Named("tokens")); err != nil {
 			return cmdutil.SettingErrorf("auth-tokens-file", "%w", err)
 		}
-		c.Auth = tokens
+		c.Auth, c.TokensReloader = tokens, tokens.Reloader()
 	}
 	if a.certsFile != "" {
 		if certs, err = clientcert.Open(a.certsFile, c.Auth); err != nil {

@@ -9,7 +9,7 @@
 // found again after an election or a restart: a dead node, the silence of so many machines that the leader assumes a network
 // fault, and what each node reports for itself, which is its disk, its certificates and its backups.
 //
-// The address is a secret. It is read from a file at every scan, and no error has any part of the address.
+// The address is a secret. It is reloaded from a file, and no error has any part of the address.
 //
 // A message fits Discord's limit of 2,000 bytes, and the pauses respect the rates of Slack and Google Chat, and a
 // Retry-After of up to an hour. The receiver has eight seconds to respond, and redirects are not followed.

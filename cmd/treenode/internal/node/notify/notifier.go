@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -54,12 +55,13 @@ type Config struct {
 
 // Notifier posts the messages of one node. It is safe for concurrent use.
 type Notifier struct {
-	config  Config
-	testing sync.Mutex // limits the test messages to one at a time
+	config   Config
+	testing  sync.Mutex // limits the test messages to one at a time
+	reloader reloader.Reloader
 
-	mu               sync.Mutex
-	address          string // empty if the file is missing or invalid
-	fileErr, postErr error
+	mu      sync.Mutex
+	address string // the last valid one; empty if there is none, or the messages are off
+	postErr error
 
 	// Only Run uses the other fields.
 	term     uint64                 // the leader's term whose first state has been read, or 0
@@ -71,26 +73,40 @@ type Notifier struct {
 	backoff  time.Duration // the pause after the last failure, or 0
 }
 
-// New returns a Notifier. Call Run to start it. An invalid file must not stop a node, so only Status reports it.
+// New returns a Notifier. To start it, call Run and watch its Reloader. An invalid file must not stop a node, so
+// it counts as a failed reload.
 func New(c Config) *Notifier {
 	n := &Notifier{config: c, reported: map[eventKey]time.Time{}}
-	n.reload()
+	n.reloader = reloader.Reloader{Name: "webhook", Read: n.read, Report: func(_ bool, err error) {
+		if err != nil {
+			c.Logger.Error("cannot load the webhook's file; the previous address, if any, stays in use", "error", err)
+		}
+	}}
+	_, _ = n.reloader.Poll(true) // Report gets the results
 	return n
 }
 
-// reload reads the file, and returns the address, or "" if there is none.
-func (n *Notifier) reload() string {
+// Reloader returns the reloader of the file with the address.
+func (n *Notifier) Reloader() *reloader.Reloader { return &n.reloader }
+
+func (n *Notifier) read() (reloader.Version, error) {
 	address, err := readAddress(n.config.File)
 	if n.config.Optional && errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
+	apply := func() error {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.address, n.postErr = address, nil
+		return nil
+	}
+	return reloader.Version{Content: []byte(address), Apply: apply}, err
+}
+
+func (n *Notifier) currentAddress() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if address != n.address {
-		n.postErr = nil
-	}
-	n.address, n.fileErr = address, err
-	return address
+	return n.address
 }
 
 // send posts a message, and keeps the outcome for Status.
@@ -110,11 +126,12 @@ func (n *Notifier) Test(ctx context.Context) error {
 		return errors.New("the node is still posting another test message")
 	}
 	defer n.testing.Unlock()
-	if address := n.reload(); address != "" {
-		return n.send(ctx, address, "This is a test message from treenode. Node "+literal(n.config.NodeID)+" can post to this chat.")
-	}
-	if _, err := n.state(); err != nil {
+	_, _ = n.reloader.Poll(true) // Failure also has an error that was reported before
+	if err := n.reloader.Failure(); err != nil {
 		return err
+	}
+	if address := n.currentAddress(); address != "" {
+		return n.send(ctx, address, "This is a test message from treenode. Node "+literal(n.config.NodeID)+" can post to this chat.")
 	}
 	return fmt.Errorf("the node has no webhook: put the address into %s on its machine", n.config.File)
 }
@@ -135,7 +152,7 @@ func (n *Notifier) Run(ctx context.Context, node Node) {
 
 // step scans the node, and posts a message if one is due.
 func (n *Notifier) step(ctx context.Context, node Node, now time.Time) error {
-	address := n.reload()
+	address := n.currentAddress()
 	if address == "" {
 		n.term = 0
 		return nil

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm/tree"
@@ -376,11 +378,30 @@ func TestErrorsOmitTheAddress(t *testing.T) {
 			timeout = 50 * time.Millisecond
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		n := New(Config{File: addressFile(t, address+"?"+secret)})
+		n := New(Config{File: addressFile(t, address+"?"+secret), Logger: hclog.NewNullLogger()})
 		got := fmt.Sprint(n.Test(ctx))
 		cancel()
 		if !strings.Contains(got, want) || strings.Contains(got, secret) || strings.Contains(got, "127.0.0.1") || n.Status().Error != got {
 			t.Errorf("%q: got %q and the status %q, want %q in both, without the address", address, got, n.Status().Error, want)
 		}
+	}
+}
+
+// An invalid file keeps the address. Deleting an optional file turns the messages off.
+func TestAddressOutlastsInvalidFile(t *testing.T) {
+	const address = "https://chat.example/" + secret
+	path := addressFile(t, address)
+	n := New(Config{File: path, Optional: true, Logger: hclog.NewNullLogger()})
+	if err := os.WriteFile(path, []byte("chat.example/"+secret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Reloader().Poll(true); err == nil || n.currentAddress() != address {
+		t.Errorf("got the error %v and the address %q, want an error and %q", err, n.currentAddress(), address)
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Reloader().Poll(true); err != nil || n.Status() != nil {
+		t.Errorf("without the file, got the error %v and the status %+v, want neither", err, n.Status())
 	}
 }

@@ -1,8 +1,6 @@
 package notify
 
 import (
-	"cmp"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/treenode/treenode/transport/wire"
@@ -12,7 +10,11 @@ import (
 func (n *Notifier) state() (configured bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.address != "" || n.fileErr != nil, cmp.Or(n.fileErr, n.postErr)
+	if n.address != "" {
+		return true, n.postErr
+	}
+	err = n.reloader.Failure()
+	return err != nil, err
 }
 
 // Status returns nil if the node has no webhook. It waits for neither the disk nor the receiver.
@@ -27,7 +29,7 @@ func (n *Notifier) Status() *wire.Webhook {
 }
 
 var failingMetric = prometheus.NewDesc("treenode_webhook_failing",
-	"Whether the webhook's address cannot be read, or this node's last message was not accepted in time.", nil, nil)
+	"Whether this node has no valid address for the webhook, or its last message was not accepted in time.", nil, nil)
 
 // Describe implements prometheus.Collector.
 func (n *Notifier) Describe(d chan<- *prometheus.Desc) { d <- failingMetric }

@@ -10,7 +10,8 @@
 //   - Shutdown lets requests in flight finish, transfers leadership and flushes.
 //   - A non-loopback listener without TLS or authentication is rejected unless
 //     Config.Insecure is set.
-//   - Certificates are reloaded when their files change; see package certs.
+//   - Tokens, the policy, certificates, encryption keys, flavors and the webhook are reloaded
+//     when their files change; see package reloader. The status and the metrics report failures.
 //
 // # Known limits
 //

@@ -1,18 +1,15 @@
 package server
 
 import (
+	"fmt"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/internal/reloader"
 )
-
-// keyPollInterval is how often the key file is reloaded.
-const keyPollInterval = 5 * time.Second
 
 // keyManager holds and reloads the keys that encrypt the node's data at rest.
 type keyManager struct {
@@ -20,9 +17,8 @@ type keyManager struct {
 	path string // the key file; empty if the keys came from elsewhere
 	log  hclog.Logger
 
-	mu        sync.Mutex
-	lastError string // why the file was last rejected; empty if it was accepted
-	needed    map[atrest.Ref]bool
+	reloader *reloader.Reloader
+	needed   map[atrest.Ref]bool // used only by report
 }
 
 // openKeys loads the configured keys. It returns nil if encryption is off.
@@ -37,9 +33,11 @@ func openKeys(c Config) (*keyManager, error) {
 	if initial == nil {
 		return nil, nil //nolint:nilnil // nothing is encrypted
 	}
-	return &keyManager{
+	k := &keyManager{
 		ring: atrest.NewRing(initial), path: c.EncryptionKeyFile, log: c.Logger.Named("keys"), needed: map[atrest.Ref]bool{},
-	}, nil
+	}
+	k.reloader = &reloader.Reloader{Name: "encryption-keys", Read: k.read, Report: k.report}
+	return k, k.reloader.Load()
 }
 
 // ringOrNil returns the key ring for the node, or nil if encryption is off.
@@ -50,49 +48,29 @@ func (k *keyManager) ringOrNil() *atrest.Ring {
 	return k.ring
 }
 
-// watch polls the key file until stop is closed. Polling notices a file replaced by
-// a rename or a volume update, as well as one written in place.
-func (k *keyManager) watch(stop <-chan struct{}) {
-	tick := time.NewTicker(keyPollInterval)
-	defer tick.Stop()
-	for {
-		k.reload()
-		select {
-		case <-tick.C:
-		case <-stop:
-			return
-		}
+// read returns the keys in the file. Applying them fails if they lack a key that is in use.
+func (k *keyManager) read() (reloader.Version, error) {
+	next := k.ring.Keys()
+	var err error
+	if k.path != "" {
+		next, err = atrest.ReadFile(k.path)
 	}
+	apply := func() error {
+		if err := k.ring.Replace(next); err != nil {
+			return fmt.Errorf("%s: %w", k.path, err)
+		}
+		return nil
+	}
+	return reloader.Version{Content: fmt.Append(nil, next.ActiveRef(), next.Refs()), Apply: apply}, err
 }
 
-// reload loads the key file. If the file is unreadable or lacks a key that is in
-// use, reload logs that once and keeps the current keys.
-func (k *keyManager) reload() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.path != "" {
-		k.read()
+func (k *keyManager) report(reloaded bool, err error) {
+	if err != nil {
+		k.log.Error("cannot load the changed key file; the previous encryption keys stay in use", "error", err)
+	} else if keys := k.ring.Keys(); reloaded {
+		k.log.Info("the encryption keys were reloaded", "active", keys.ActiveRef().String(), "keys", len(keys.Refs()))
 	}
 	k.logUnneeded()
-}
-
-func (k *keyManager) read() {
-	current := k.ring.Keys()
-	next, err := atrest.ReadFile(k.path)
-	same := err == nil && slices.Equal(next.Refs(), current.Refs()) && next.ActiveRef() == current.ActiveRef()
-	if err == nil && !same {
-		err = k.ring.Replace(next)
-	}
-	switch {
-	case err == nil:
-		k.lastError = ""
-		if !same {
-			k.log.Info("the encryption keys were reloaded", "active", next.ActiveRef().String(), "keys", len(next.Refs()))
-		}
-	case err.Error() != k.lastError:
-		k.lastError = err.Error()
-		k.log.Error("cannot load the changed key file; the previous encryption keys stay in use", "error", err)
-	}
 }
 
 // logUnneeded logs each key that has just stopped being needed.
@@ -135,14 +113,11 @@ func (k *keyManager) Collect(m chan<- prometheus.Metric) {
 		}
 		m <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	k.mu.Lock()
-	failed := k.lastError != ""
-	k.mu.Unlock()
 	used, current := k.ring.InUse(), k.ring.Keys()
 	for _, ref := range current.Refs() {
 		gauge(keyActive, ref == current.ActiveRef(), ref.Name, ref.ID.String())
 		gauge(keyInUse, slices.Contains(used, ref), ref.Name, ref.ID.String())
 	}
 	gauge(plainInUse, slices.Contains(used, atrest.Ref{}))
-	gauge(keysRejected, failed)
+	gauge(keysRejected, k.reloader.Failure() != nil)
 }

@@ -12,7 +12,7 @@ import (
 
 // newMetrics creates the process's metrics. They must exist before the node, which
 // reports its events to them; see monitoring.Metrics.Watch.
-func newMetrics(version string, k *keyManager, p *policy.Policy, backups *autobackup.Keeper, notifier *notify.Notifier) (*monitoring.Metrics, error) {
+func newMetrics(version string, k *keyManager, p *policy.Policy, backups *autobackup.Keeper, notifier *notify.Notifier, files *reloadedFiles) (*monitoring.Metrics, error) {
 	registry := prometheus.NewRegistry()
 	m, err := monitoring.NewMetrics(registry, nil)
 	if err != nil {
@@ -28,7 +28,7 @@ func newMetrics(version string, k *keyManager, p *policy.Policy, backups *autoba
 	if notifier != nil {
 		registry.MustRegister(notifier)
 	}
-	registry.MustRegister(policyRejectedGauge(p))
+	registry.MustRegister(policyRejectedGauge(p), files)
 	m.Build(version)
 	return m, nil
 }

@@ -22,6 +22,7 @@ func TestMetricsOfKeysAndPolicyAreDocumented(t *testing.T) {
 	descs := make(chan *prometheus.Desc, 64)
 	(&keyManager{}).Describe(descs)
 	policyRejectedGauge(policy.Default()).Describe(descs)
+	(&reloadedFiles{}).Describe(descs)
 	(&autobackup.Keeper{}).Describe(descs)
 	(&notify.Notifier{}).Describe(descs)
 	close(descs)

@@ -1,54 +1,37 @@
 package server
 
 import (
-	"time"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// policyPollInterval is how often the policy files are checked.
-const policyPollInterval = time.Second
-
-// policyWatcher reloads changed policy files and logs the result.
-type policyWatcher struct {
-	policy *policy.Policy
-	log    hclog.Logger
-}
-
-// watch polls the policy files until stop is closed.
-func (p policyWatcher) watch(stop <-chan struct{}) {
-	tick := time.NewTicker(policyPollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			p.reload(false)
-		case <-stop:
-			return
+// logPolicy logs the rules that will not work as their author expects, and makes each reload of p log its result.
+func logPolicy(p *policy.Policy, log hclog.Logger) {
+	warnAboutRules(p, log)
+	if p.Reloader() == nil {
+		return
+	}
+	p.Reloader().Report = func(reloaded bool, err error) {
+		if err != nil {
+			log.Error("cannot load the changed policy files; the previous rules stay in effect", "error", err)
+		} else if reloaded {
+			log.Info("the policy files were reloaded")
+			warnAboutRules(p, log)
 		}
 	}
 }
 
-func (p policyWatcher) reload(force bool) {
-	reloaded, err := p.policy.Look(force)
-	switch {
-	case err != nil:
-		p.log.Error("cannot load the changed policy files; the previous rules stay in effect", "error", err)
-	case reloaded:
-		p.log.Info("the policy files were reloaded")
-		p.logUnknownRules()
+func warnAboutRules(p *policy.Policy, log hclog.Logger) {
+	if unknown := p.Unknown(); len(unknown) > 0 {
+		log.Warn("the policy file defines rules that are never used", "rules", unknown)
 	}
-}
-
-func (p policyWatcher) logUnknownRules() {
-	if unknown := p.policy.Unknown(); len(unknown) > 0 {
-		p.log.Warn("the policy file defines rules that are never used", "rules", unknown)
+	if undefined := p.Undefined(); len(undefined) > 0 {
+		log.Warn("the policy file refers to undefined rules; requests that depend on them are denied", "rules", undefined)
 	}
-	if undefined := p.policy.Undefined(); len(undefined) > 0 {
-		p.log.Warn("the policy file refers to undefined rules; requests that depend on them are denied", "rules", undefined)
+	if unused := p.UnusedByPlacement(); len(unused) > 0 {
+		log.Warn("the policy file overrides rules that have no effect on the Placement API; for that API, override admin_or_service_api or the placement: rules", "rules", unused)
 	}
 }
 

@@ -117,7 +117,7 @@ func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureClust
 		peerPair, apiPair := c.peers.must(c.peers.NewPeer(id, until)), c.api.must(c.api.NewServer(id, []string{"127.0.0.1"}, until))
 		config := Config{
 			NodeID: id, DataDir: filepath.Join(dir, "data"), Listen: "127.0.0.1:0", PeerListen: peer,
-			RequestTimeout: 10 * time.Second, Version: "test", certPollInterval: 20 * time.Millisecond, Logger: hclog.New(&hclog.LoggerOptions{Name: id, Output: c.log}),
+			RequestTimeout: 10 * time.Second, Version: "test", pollInterval: 20 * time.Millisecond, Logger: hclog.New(&hclog.LoggerOptions{Name: id, Output: c.log}),
 			TLS: certs.APIFiles{
 				Cert: put(t, filepath.Join(dir, "api.crt"), apiPair.Cert), Key: put(t, filepath.Join(dir, "api.key"), apiPair.Key),
 				ClientCA: put(t, filepath.Join(dir, "api-ca.crt"), c.api.pair.Cert),

@@ -1,0 +1,128 @@
+package reloader
+
+import (
+	"context"
+	"crypto/sha256"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// retryPolls is the number of polls between two attempts to apply the same content. Parsing can be expensive.
+const retryPolls = 4
+
+// Version is the state of the files at one poll.
+type Version struct {
+	// Content is equal for two versions only if they have the same effect.
+	Content []byte
+	// Apply parses the content and puts it into use. If it fails, it changes nothing.
+	Apply func() error
+}
+
+// Reloader reloads one file, or several that belong together. Set its fields before the first poll. Its methods
+// are safe for concurrent use, and the calls of its functions never overlap.
+type Reloader struct {
+	// Name identifies the files in metrics and in the node's status.
+	Name string
+	// Read returns the current version. Its errors, and those of Apply, must name the file and quote no secret.
+	Read func() (Version, error)
+	// Report, if not nil, gets the results of each Poll.
+	Report func(reloaded bool, err error)
+	// Interdependent is set for files that must match but are replaced one at a time, such as a certificate and
+	// its key. A failure then counts only if the retry fails too.
+	Interdependent bool
+
+	failure atomic.Pointer[error]
+	watched atomic.Bool
+
+	mu                    sync.Mutex
+	applied, seen, failed digest
+	unchangedPolls        int // consecutive polls that have read seen again
+}
+
+// digest identifies a version, or an error from reading it, without keeping any secret in memory.
+type digest [sha256.Size]byte
+
+// Load applies the files for the first time.
+func (r *Reloader) Load() error {
+	v, err := r.Read()
+	if err != nil {
+		return err
+	}
+	r.applied = sha256.Sum256(v.Content)
+	return v.Apply()
+}
+
+// Poll reads the files, and reports whether it has applied a change. It returns an error only for a new failure.
+// If force is set, it does not wait for another poll to confirm a change or a failure.
+func (r *Reloader) Poll(force bool) (reloaded bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	reloaded, err = r.poll(force)
+	if r.Report != nil {
+		r.Report(reloaded, err)
+	}
+	return reloaded, err
+}
+
+func (r *Reloader) poll(force bool) (bool, error) {
+	v, err := r.Read()
+	if err != nil {
+		v.Content = []byte(err.Error())
+	}
+	current := digest(sha256.Sum256(v.Content))
+	r.unchangedPolls++
+	if current != r.seen {
+		r.seen, r.unchangedPolls = current, 0
+	}
+	if !force && r.unchangedPolls%retryPolls != 1 {
+		return false, nil
+	}
+	changed := current != r.applied
+	if err == nil && changed {
+		err = v.Apply()
+	}
+	if err == nil {
+		r.applied = current
+		r.failure.Store(nil)
+		return changed, nil
+	}
+	if r.Interdependent && !force && r.unchangedPolls < retryPolls {
+		return false, nil
+	}
+	// The error for the same content can vary, for example if it includes the time.
+	previous := r.failure.Swap(&err)
+	repeated := previous != nil && (current == r.failed || (*previous).Error() == err.Error())
+	r.failed = current
+	if repeated {
+		return false, nil
+	}
+	return false, err
+}
+
+// Watch polls at the given interval until ctx ends.
+func (r *Reloader) Watch(ctx context.Context, interval time.Duration) {
+	r.watched.Store(true)
+	defer r.watched.Store(false)
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			_, _ = r.Poll(false) // Report gets the results
+		}
+	}
+}
+
+// Watched reports whether Watch is running.
+func (r *Reloader) Watched() bool { return r.watched.Load() }
+
+// Failure returns why the files are not in use, or nil if they are. It never waits for the disk.
+func (r *Reloader) Failure() error {
+	if err := r.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+package reloader
+
+import _ "github.com/treenode/treenode/internal/testenv"

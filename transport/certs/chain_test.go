@@ -1,0 +1,124 @@
+package certs
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// intermediate returns a CA below root that expires at end. The certificates that it issues may last longer.
+func intermediate(t *testing.T, root *Authority, end time.Time) (*Authority, []byte) {
+	t.Helper()
+	ca, err := LoadAuthority(must(t)(NewAuthority("intermediate", time.Now().AddDate(2, 0, 0))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := *ca.cert
+	template.NotAfter = end
+	der, err := x509.CreateCertificate(rand.Reader, &template, root.cert, ca.key.Public(), root.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca, pem.EncodeToMemory(&pem.Block{Type: blockCertificate, Bytes: der})
+}
+
+// rootAuthority returns a CA that may sign other CAs.
+func rootAuthority(t *testing.T) (*Authority, []byte) {
+	t.Helper()
+	pair := must(t)(sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "root"}, NotAfter: time.Now().AddDate(5, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}, nil))
+	root, err := LoadAuthority(pair)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root, pair.Cert
+}
+
+func TestExpiryCoversIntermediates(t *testing.T) {
+	end := time.Now().Add(48 * time.Hour).Truncate(time.Second)
+	root, rootPEM := rootAuthority(t)
+	ca, caPEM := intermediate(t, root, end)
+	_, unrelated := authority(t, "unrelated") // expires first
+	server := must(t)(ca.NewServer("n1", []string{"n1"}, end.AddDate(1, 0, 0)))
+	peer := must(t)(ca.NewPeer("n1", end.AddDate(1, 0, 0)))
+	server.Cert = slices.Concat(server.Cert, rootPEM, unrelated.Cert, caPEM)
+	peer.Cert = slices.Concat(peer.Cert, caPEM)
+	var log buffer
+	a, err := OpenAPI(apiFiles(t, server, nil), log.logger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := OpenPeer("n1", peerFiles(t, rootPEM, peer), log.logger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !a.Ends().Equal(end) || !p.Ends().Equal(end) {
+		t.Errorf("Ends() = %v for the API and %v for peers, want the intermediate's %v", a.Ends(), p.Ends(), end)
+	}
+	if strings.Count(log.String(), "a CA in the certificate's chain expires soon") != 2 {
+		t.Errorf("got the log\n%s\nwant a warning for each port", &log)
+	}
+}
+
+func TestCRLOfIntermediateApplies(t *testing.T) {
+	root, rootPEM := rootAuthority(t)
+	ca, caPEM := intermediate(t, root, inAnHour())
+	own, stolen := must(t)(ca.NewPeer("n1", inAnHour())), parse(t, must(t)(ca.NewPeer("n2", inAnHour())))
+	own.Cert = slices.Concat(own.Cert, caPEM)
+	files := peerFiles(t, rootPEM, own)
+	files.CRL = write(t, files.CA+".crl", revocationList(t, ca, stolen))
+	block, _ := pem.Decode(caPEM)
+	issuer, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := openPeer(t, "n1", files).Trusted([]*x509.Certificate{stolen, issuer}); err == nil || !strings.Contains(err.Error(), "revoked") {
+		t.Errorf("Trusted() = %v, want an error that says \"revoked\"", err)
+	}
+}
+
+func revocationList(t *testing.T, ca *Authority, revoked ...*x509.Certificate) []byte {
+	t.Helper()
+	list, err := ca.Revoke(nil, revoked, inAnHour())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// The list of an untrusted CA is ignored, even if that CA has the name of a trusted one. It undoes no revocation.
+func TestCRLOfUntrustedCA(t *testing.T) {
+	ca, caPair := authority(t, "peers")
+	former, _ := authority(t, "peers")
+	stolen := parse(t, must(t)(ca.NewPeer("n2", inAnHour())))
+	files := peerFiles(t, caPair.Cert, must(t)(ca.NewPeer("n1", inAnHour())))
+	files.CRL = write(t, filepath.Join(t.TempDir(), "crl"), revocationList(t, former))
+	p := openPeer(t, "n1", files)
+	for _, step := range []struct {
+		name    string
+		lists   []byte
+		ignored bool
+	}{
+		{"both lists", slices.Concat(revocationList(t, former), revocationList(t, ca, stolen)), true},
+		{"only the untrusted list", revocationList(t, former), true},
+		{"only the trusted list", revocationList(t, ca, stolen), false},
+	} {
+		write(t, files.CRL, step.lists)
+		if _, err := p.files.Poll(true); err != nil {
+			t.Fatalf("%s: got the error %v, want the file to be loaded", step.name, err)
+		}
+		if got := p.IgnoredCRL(); strings.Contains(got, files.CRL) != step.ignored {
+			t.Errorf("%s: IgnoredCRL() = %q, want the file's name: %t", step.name, got, step.ignored)
+		}
+		if err := p.Trusted([]*x509.Certificate{stolen}); err == nil {
+			t.Errorf("%s: the revoked certificate is trusted", step.name)
+		}
+	}
+}
