@@ -6,7 +6,8 @@
 //   - nova: Nova's report client, the code that talks to Placement: reports,
 //     aggregates, candidates, claims, a reshape and moves.
 //   - cloud: Keystone, Glance and Nova with fake hypervisors, creating, moving
-//     and deleting servers; see package cloud. It needs 4 GiB of memory.
+//     and deleting servers, and repairing their claims after a restore; see
+//     package cloud. It needs 4 GiB of memory.
 //
 // Name one or more scenarios:
 //

@@ -19,9 +19,9 @@ func (a *apis) servers(ctx context.Context) ([]servers.Server, error) {
 }
 
 // checkAllocations checks that each Nova server has exactly its flavor's resources allocated on its
-// host. migrations is the expected number of other allocations, which unconfirmed moves hold. Each
+// host. others is the expected number of other allocations, which unconfirmed moves and jobs hold. Each
 // host's usage must equal the sum of its allocations.
-func (a *apis) checkAllocations(ctx context.Context, migrations int) error {
+func (a *apis) checkAllocations(ctx context.Context, others int) error {
 	all, err := a.servers(ctx)
 	if err != nil {
 		return err
@@ -45,8 +45,8 @@ func (a *apis) checkAllocations(ctx context.Context, migrations int) error {
 		}
 		delete(claimed, s.ID)
 	}
-	if len(claimed) != migrations {
-		errs = errors.Join(errs, fmt.Errorf("%d allocations belong to no server, want %d: %v", len(claimed), migrations, claimed))
+	if len(claimed) != others {
+		errs = errors.Join(errs, fmt.Errorf("%d allocations belong to no server, want %d: %v", len(claimed), others, claimed))
 	}
 	return errs
 }

@@ -25,6 +25,7 @@ type cloud struct {
 	*controlPlane
 	*apis
 	nodes *stage.Cluster
+	token string // the administrator's, for the client of nodes
 	made  int
 }
 
@@ -56,6 +57,7 @@ func Play(ctx context.Context, treenode, python, dir string) (_ string, err erro
 		{"three nodes behind haproxy, Glance, Nova", s.startServices},
 		{fmt.Sprintf("%d servers at once through haproxy", bootCount), s.bootServers},
 		{"resized, moved back, moved live", s.moveServers},
+		{"backup, more changes, restore, the manual's repair", s.restoreAndRepair},
 		{fmt.Sprintf("%d servers while the leader is killed", bootCount), s.bootWhileLeaderDies},
 		{fmt.Sprintf("a new scheduler that calls a node directly, %d servers at once", bootCount), s.restartScheduler},
 		{"all servers deleted", s.deleteServers},
@@ -87,10 +89,11 @@ func (s *cloud) startServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.token = provider.Token()
 	s.nodes, err = stage.StartCluster(ctx, stage.Config{
 		Program: s.treenode, Dir: s.Dir, Nodes: 3, Loopback: true,
 		Args:   []string{"--auth", "keystone", "--auth-keystone-file", s.path("treenode.yaml"), "--trusted-proxies", "127.0.0.1"},
-		Client: []client.Option{client.WithToken(provider.Token())},
+		Client: []client.Option{client.WithToken(s.token)},
 	})
 	if err != nil {
 		return err
@@ -113,13 +116,13 @@ func (s *cloud) startServices(ctx context.Context) error {
 
 // awaitConsistent waits until the allocations match Nova's servers. Nova frees an allocation only after
 // the server is gone.
-func (s *cloud) awaitConsistent(ctx context.Context, migrations int) error {
-	return s.until(ctx, func() error { return s.checkAllocations(ctx, migrations) })
+func (s *cloud) awaitConsistent(ctx context.Context, others int) error {
+	return s.until(ctx, func() error { return s.checkAllocations(ctx, others) })
 }
 
-// boot creates bootCount servers with concurrent requests and returns their IDs.
-func (s *cloud) boot(ctx context.Context) (map[string]bool, error) {
-	ids := make([]string, bootCount)
+// boot creates count servers with concurrent requests and returns their IDs.
+func (s *cloud) boot(ctx context.Context, count int) (map[string]bool, error) {
+	ids := make([]string, count)
 	requests, ctx := errgroup.WithContext(ctx)
 	for i := range ids {
 		s.made++
@@ -172,7 +175,7 @@ func (s *cloud) awaitActive(ctx context.Context, which map[string]bool, enough i
 }
 
 func (s *cloud) bootServers(ctx context.Context) error {
-	made, err := s.boot(ctx)
+	made, err := s.boot(ctx, bootCount)
 	if err != nil {
 		return err
 	}
@@ -235,7 +238,7 @@ func (s *cloud) bootWhileLeaderDies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	made, err := s.boot(ctx)
+	made, err := s.boot(ctx, bootCount)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@
 // each step.
 //
 // haproxy's configuration is the example from docs/operating/load-balancer.md, so this also tests that example.
+// The commands that repair Nova's claims after a restore come from docs/operating/backup.md.
 //
 // Known limits: Neutron is a stub and servers have no network; all services and the administrator share
 // one user; MariaDB and RabbitMQ are single processes.
