@@ -1,18 +1,25 @@
 package login
 
 import (
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/reread"
 )
 
 // Connect returns a client for the endpoints or, if there are none, for those in
 // TREENODE_ENDPOINTS. As the command line does, it sends the token in TREENODE_TOKEN or in
 // the file TREENODE_TOKEN_FILE, and trusts the CA in the file TREENODE_CACERT. All three
-// are optional, and the files are read once. The options are applied last.
+// are optional. The options are applied last, so they override the variables.
+//
+// The client rereads both files at most once a second, and keeps the last valid content while a
+// file is missing, empty or malformed. A new CA applies to new connections, except through a proxy.
 //
 // Without any endpoint, Connect uses the stored login's endpoints and CA, and its token
 // unless a variable gives one. The stored token is never sent to other endpoints. With
@@ -21,52 +28,68 @@ func Connect(endpoints []string, options ...client.Option) (*client.Client, erro
 	if len(endpoints) == 0 {
 		endpoints = strings.Fields(strings.ReplaceAll(os.Getenv("TREENODE_ENDPOINTS"), ",", " "))
 	}
-	var fromEnv []client.Option
-	token, err := tokenFromEnv()
+	fromEnv, err := tokenFromEnv()
 	if err != nil {
 		return nil, err
 	}
-	if token != "" {
-		fromEnv = append(fromEnv, client.WithToken(token))
-	}
 	if len(endpoints) == 0 {
-		return newStoredClient(token == "", append(fromEnv, options...))
+		return newStoredClient(fromEnv == nil, append(fromEnv, options...))
 	}
-	if path := os.Getenv("TREENODE_CACERT"); path != "" {
-		ca, err := readSetting("TREENODE_CACERT", path)
+	if os.Getenv("TREENODE_CACERT") != "" {
+		current, err := followFile("TREENODE_CACERT", func(ca string) (*tls.Config, error) { return Login{CA: ca}.TLSConfig() })
 		if err != nil {
 			return nil, err
 		}
-		config, err := Login{CA: ca}.TLSConfig()
-		if err != nil {
-			return nil, fmt.Errorf("TREENODE_CACERT: %w", err)
-		}
-		fromEnv = append(fromEnv, client.WithTLS(config))
+		fromEnv = append(fromEnv, client.WithTLSSource(func() (*tls.Config, error) { return current(), nil }))
 	}
 	return client.New(endpoints, append(fromEnv, options...)...)
 }
 
-func tokenFromEnv() (string, error) {
-	token, path := os.Getenv("TREENODE_TOKEN"), os.Getenv("TREENODE_TOKEN_FILE")
-	switch {
+// tokenFromEnv returns the option for the token that the environment gives, or nil if it gives none.
+func tokenFromEnv() ([]client.Option, error) {
+	switch token, path := os.Getenv("TREENODE_TOKEN"), os.Getenv("TREENODE_TOKEN_FILE"); {
+	case token == "" && path == "":
+		return nil, nil
 	case path == "":
-		return token, nil
+		return []client.Option{client.WithToken(token)}, nil
 	case token != "":
-		return "", errors.New("set only one of TREENODE_TOKEN and TREENODE_TOKEN_FILE")
+		return nil, errors.New("set only one of TREENODE_TOKEN and TREENODE_TOKEN_FILE")
 	}
-	return readSetting("TREENODE_TOKEN_FILE", path)
+	current, err := followFile("TREENODE_TOKEN_FILE", func(token string) (string, error) {
+		if err := client.WithToken(token)(new(client.Client)); err != nil { // the option validates the token
+			return "", err
+		}
+		return token, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return []client.Option{client.WithTokenSource(func(context.Context) (string, error) { return current(), nil })}, nil
 }
 
-// readSetting returns the text of the file that a variable names. An empty file is an error, because the
-// client would otherwise connect without a token, or trust the system's CAs.
-func readSetting(variable, path string) (string, error) {
-	content, err := os.ReadFile(path) //nolint:gosec // the user names the file
+// followFile parses the file that a variable names, and returns a function for its last valid content. An empty file
+// is invalid, because the client would otherwise connect without a token, or trust the system's CAs.
+func followFile[T any](variable string, parse func(text string) (T, error)) (func() T, error) {
+	path, err := filepath.Abs(os.Getenv(variable)) // the program may change its directory
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", variable, err)
+		return nil, fmt.Errorf("%s: %w", variable, err)
 	}
-	text := strings.TrimSpace(string(content))
-	if text == "" {
-		return "", fmt.Errorf("%s: %s is empty", variable, path)
+	read := func() (value T, _ error) {
+		content, err := os.ReadFile(path) //nolint:gosec // the user names the file
+		if err != nil {
+			return value, err
+		}
+		if text := strings.TrimSpace(string(content)); text != "" {
+			return parse(text)
+		}
+		return value, fmt.Errorf("%s is empty", path)
 	}
-	return text, nil
+	first, err := read()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", variable, err)
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
+		return func() T { return first }, nil
+	}
+	return reread.Value(first, read), nil
 }
