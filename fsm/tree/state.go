@@ -188,6 +188,9 @@ func (s *State) Empty() bool {
 // NumProviders returns the number of providers.
 func (s *State) NumProviders() int { return s.providers.len() }
 
+// NumMemberships returns the number of pairs of an aggregate and a provider in it.
+func (s *State) NumMemberships() int { return s.byAggregate.len() }
+
 // NumConsumers counts the consumers with allocations.
 func (s *State) NumConsumers() int { return s.consumers.Len() }
 

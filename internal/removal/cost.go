@@ -37,19 +37,23 @@ func Cost(s *tree.State, txn tree.Txn) int {
 		}
 	}
 	usages := min(consumers.records, s.NumProviders()) * providerBytes // a release also changes its providers
-	return providers.cost(s.NumProviders()) + consumers.cost(s.NumConsumers()) + usages
+	consumerEntries := s.NumClaims() + s.NumHolds() + s.NumHolders() + s.NumDetails() + 2*s.NumNames()
+	return providers.cost(s.NumProviders(), s.NumMemberships()/2) + consumers.cost(s.NumConsumers(), consumerEntries) + usages
 }
 
-// A tally sums up the removed records of one kind.
+// A tally sums up the removed records of one kind. Each record has one entry in the index of its kind; entries counts
+// those in other indexes.
 type tally struct{ records, bytes, entries int }
 
-// cost adds the copies of the indexes to t.bytes. total is the number of records before the removal.
-func (t *tally) cost(total int) int {
+// cost adds the copies of the indexes to t.bytes. total and totalEntries are the sizes before the removal. No more entries
+// can be copied than exist, even if the removed records have far more of them than the others.
+func (t *tally) cost(total, totalEntries int) int {
 	if t.records == 0 {
 		return 0
 	}
 	copied := min(entriesPerNode*t.records, max(0, total-t.records))
-	return t.bytes + copied*(entryBytes*t.entries/t.records)
+	copiedEntries := min(copied*t.entries/t.records, totalEntries)
+	return t.bytes + (copied+copiedEntries)*entryBytes
 }
 
 // addSubtree adds top and its descendants, but no provider whose number is in kept. It does not descend into such
@@ -61,7 +65,7 @@ func (t *tally) addSubtree(s *tree.State, top tree.Provider, bytesEach int, kept
 		if !kept[p.Number()].Exists() {
 			t.records++
 			t.bytes += bytesEach
-			t.entries += 1 + (len(p.Aggregates())+len(p.Devices()))/2
+			t.entries += len(p.Aggregates()) / 2
 		}
 		for child := range p.Children() {
 			if !kept[child.Number()].Exists() {
@@ -97,7 +101,7 @@ func (t *tally) addConsumersOf(s *tree.State, user string) {
 		allocations := len(c.Allocations())
 		t.records++
 		t.bytes += consumerBytes + allocations*allocationBytes
-		t.entries += 1 + allocations
+		t.entries += allocations
 		if _, hasEnd := c.Hold(); hasEnd || c.Name() != "" {
 			t.bytes += consumerBytes
 			t.entries += 5 // for its end, holder and details, and two for its name

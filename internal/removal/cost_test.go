@@ -93,3 +93,30 @@ func TestOrdinaryChangesCostNothing(t *testing.T) {
 		}
 	}
 }
+
+// What only the removed providers have must not count for the many that stay.
+func TestFewRichProvidersAreASmallRemoval(t *testing.T) {
+	s, _, _ := newState(t)
+	var aggregates []tree.UUID
+	for i := range 64 {
+		aggregates = append(aggregates, uuidOf(fmt.Sprint("aggregate", i)))
+	}
+	ops := []tree.Op{tree.CreateProvider{UUID: uuidOf("cards"), Name: "cards"}}
+	for i := range 160 {
+		card := fmt.Sprint("card", i)
+		var devices []tree.Device
+		for j := range 64 {
+			devices = append(devices, tree.Device{Class: "SRIOV_NET_VF", Identifier: fmt.Sprint(card, "-", j)})
+		}
+		ops = append(ops, tree.Populate{Providers: []tree.PopulateProvider{
+			{UUID: uuidOf(card), Name: card, Parent: tree.ByName("cards"), Aggregates: &aggregates, Resources: &devices},
+		}})
+	}
+	s, _, err := s.Apply(2, txnOf(ops...), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := Cost(s, txnOf(tree.RemoveProvider{Provider: tree.ByName("cards"), Subtree: true})); !IsSmall(got) {
+		t.Errorf("got a cost of %d bytes, want at most %d", got, maxSmallCost)
+	}
+}
