@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 func (v *visitor) wantCanceled() {
@@ -135,4 +136,27 @@ func TestCancelAllSparesLaterClaimsAfterTimeIsSetBack(t *testing.T) {
 		later.want(false, "after an absence")
 		ann.wantOrder("ann")
 	})
+}
+
+// An administrator may wait on a user's behalf, with a token that stays valid.
+func TestRemovedUserGetsNothingThatTheRemovalFrees(t *testing.T) {
+	for _, betweenPolls := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			r.apply(tree.AddUser{Name: "ann", Project: "lab", Roles: []string{"user"}, Token: "t", Hash: tree.TokenHash{1}})
+			(&visitor{rig: r, user: "ann", gpus: 4}).want(true, "on an idle machine")
+			ann, bob := &visitor{rig: r, caller: "root", user: "ann", gpus: 4}, &visitor{rig: r, user: "bob", gpus: 4}
+			stay(time.Second, ann, bob)
+			r.apply(tree.RemoveUser{Name: "ann", Release: true})
+			if betweenPolls {
+				bob.poll()
+			}
+			if ann.poll() || ann.last.Cause != Canceled {
+				t.Fatalf("the removed user got %+v, want a cancellation", ann.last)
+			}
+			if !betweenPolls {
+				bob.want(true, "after the removal")
+			}
+		})
+	}
 }

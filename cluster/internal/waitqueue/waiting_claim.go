@@ -25,6 +25,8 @@ type waitingClaim struct {
 	origin  tree.UUID // the id of the ticket that the client arrived with
 	firstID tree.UUID // the request id that the client arrived with
 	caller  string    // the authenticated user of that request, if any
+	// userWasStored is set if the claim's user was a stored user when it arrived.
+	userWasStored bool
 	// waited is set if the client has a rank to lose: it has returned with one, or a round has left it waiting.
 	waited bool
 	// refusal is the last claim that the client had to refuse, or nil.
@@ -220,6 +222,7 @@ func (q *Queue) add(c *call) (*waitingClaim, error) {
 		return nil, err
 	}
 	w := &waitingClaim{state: absent, entry: entry, ticket: ticket, origin: c.Ticket.ID, firstID: c.ID, caller: c.User, waited: waited}
+	_, w.userWasStored = view.Tree.FindUser(c.Claim.User())
 	entry.Skip = true
 	if returns {
 		w.refusal = kept.refusal
