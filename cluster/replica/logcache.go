@@ -26,7 +26,7 @@ type logCache struct {
 }
 
 func newLogCache(store raft.LogStore) *logCache {
-	return &logCache{LogStore: store, maxBytes: memlimit.Share(logCacheMemoryParts, maxLogCacheBytes)}
+	return &logCache{LogStore: store, maxBytes: maxLogCacheBytes}
 }
 
 // GetLog implements raft.LogStore.
@@ -60,7 +60,8 @@ func (c *logCache) StoreLogs(logs []*raft.Log) error {
 		c.logs = append(c.logs, *l)
 		c.bytes += len(l.Data)
 	}
-	for len(c.logs) > logCacheEntries || c.bytes > c.maxBytes {
+	maxBytes := memlimit.Share(logCacheMemoryParts, c.maxBytes)
+	for len(c.logs) > logCacheEntries || c.bytes > maxBytes {
 		c.bytes -= len(c.logs[0].Data)
 		c.logs[0] = raft.Log{} // release the data: the backing array may live on
 		c.logs = c.logs[1:]

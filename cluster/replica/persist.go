@@ -42,8 +42,8 @@ const (
 // snapshotBySize takes a snapshot whenever the log has grown by
 // snapshotThresholdBytes, or by less on a small node.
 func (r *Replica) snapshotBySize() {
-	threshold := uint64(memlimit.Share(replayMemoryParts, snapshotThresholdBytes)) //nolint:gosec // not negative
 	for range signal.Every(sizeCheckInterval, r.stopped) {
+		threshold := uint64(memlimit.Share(replayMemoryParts, snapshotThresholdBytes)) //nolint:gosec // not negative
 		if r.logged.Load()-r.loggedAtSnapshotStart.Load() < threshold {
 			continue
 		}

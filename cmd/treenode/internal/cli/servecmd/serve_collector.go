@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/cluster/datadir"
@@ -78,14 +79,28 @@ func hugePageBytes(heapSize int, limit int64) int {
 // hugePagesOnce limits the advice to once per process, because it persists.
 var hugePagesOnce sync.Once
 
+// advisedBytes is how much of the heap uses huge pages.
+var advisedBytes atomic.Int64
+
+// limitHugePages ends the use of huge pages if the memory limit has become too low for them.
+func limitHugePages(limit int64) {
+	if advised := int(advisedBytes.Load()); hugePageBytes(advised, limit) < advised {
+		advisedBytes.Store(0)
+		disableHugePages()
+	}
+}
+
 // tuneGC adjusts the garbage collector until stop is closed. It does nothing if GOGC or GOMEMLIMIT
-// is set.
+// is set. The collector's memory limit does not depend on that; see watchMemory.
 func tuneGC(dataDir string, stop <-chan struct{}) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	applyMemoryLimit()
-	hugePagesOnce.Do(func() { adviseHugePages(hugePageBytes(expectedHeapSize(dataDir), debug.SetMemoryLimit(-1))) })
+	hugePagesOnce.Do(func() {
+		size := hugePageBytes(expectedHeapSize(dataDir), memoryLimit(os.DirFS("/"))/100*memoryLimitPercent)
+		advisedBytes.Store(int64(size))
+		adviseHugePages(size)
+	})
 	go func() {
 		tick := time.NewTicker(gcTuneInterval)
 		defer tick.Stop()

@@ -34,3 +34,8 @@ func adviseHugePages(size int) {
 	// zeroed are returned to the OS.
 	debug.FreeOSMemory()
 }
+
+// disableHugePages keeps the kernel from giving this process any more huge pages.
+func disableHugePages() {
+	_ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // fails only if the kernel has no huge pages
+}

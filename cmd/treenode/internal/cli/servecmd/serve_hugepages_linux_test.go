@@ -95,3 +95,18 @@ func kilobytes(t *testing.T, value string) int {
 	}
 	return n << 10
 }
+
+func TestLoweredLimitEndsHugePages(t *testing.T) {
+	before, err := unix.PrctlRetInt(unix.PR_GET_THP_DISABLE, 0, 0, 0, 0)
+	if err != nil || before != 0 {
+		slowtest.Unable(t, "huge pages are not available")
+	}
+	defer unix.Prctl(unix.PR_SET_THP_DISABLE, 0, 0, 0, 0)
+	defer advisedBytes.Store(advisedBytes.Swap(320 << 20))
+	for want, limit := range []int64{1 << 30, 512 << 20} {
+		limitHugePages(limit)
+		if got, err := unix.PrctlRetInt(unix.PR_GET_THP_DISABLE, 0, 0, 0, 0); err != nil || got != want {
+			t.Errorf("with a limit of %d MiB: PR_GET_THP_DISABLE = %d, %v; want %d", limit>>20, got, err, want)
+		}
+	}
+}

@@ -3,3 +3,5 @@
 package servecmd
 
 func adviseHugePages(int) {}
+
+func disableHugePages() {}

@@ -2,6 +2,7 @@ package servecmd
 
 import (
 	"math"
+	"runtime/debug"
 	"testing"
 	"testing/fstest"
 )
@@ -36,6 +37,26 @@ func TestMemoryLimit(t *testing.T) {
 		}
 		if got := memoryLimit(root); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestApplyMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	const none, gb = math.MaxInt64, 1_000_000_000
+	for _, c := range []struct {
+		cgroup                          string
+		configured, wantLimit, wantSoft int64
+	}{
+		{"10000000000", none, 10 * gb, 9 * gb},
+		{"max", none, none, none},
+		{"10000000000", 5 * gb, 5 * gb, 5 * gb},
+		{"10000000000", 20 * gb, 10 * gb, 9 * gb},
+		{"max", 20 * gb, 20 * gb, 20 * gb},
+	} {
+		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "sys/fs/cgroup/memory.max": {Data: []byte(c.cgroup)}}
+		if limit, soft := applyMemoryLimit(root, c.configured), debug.SetMemoryLimit(-1); limit != c.wantLimit || soft != c.wantSoft {
+			t.Errorf("memory.max %s, GOMEMLIMIT %d: got the limit %d and the collector's %d, want %d and %d", c.cgroup, c.configured, limit, soft, c.wantLimit, c.wantSoft)
 		}
 	}
 }

@@ -1,9 +1,14 @@
 package servecmd
 
 import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -58,4 +63,32 @@ func TestMemoryLimitIncludesMachine(t *testing.T) {
 			t.Errorf("with memory.max %s, the limit is %d, want %d", cgroup, got, want)
 		}
 	}
+}
+
+func TestWarningFollowsChangedLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	root := t.TempDir()
+	if err := os.CopyFS(root, fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "sys/fs/cgroup/memory.max": {Data: []byte("max")}}); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC() // the live heap is known only after a collection
+	synctest.Test(t, func(t *testing.T) {
+		stop := make(chan struct{})
+		defer close(stop)
+		warning := watchMemoryIn(os.DirFS(root), hclog.NewNullLogger(), stop)
+		for _, step := range []struct {
+			limit string
+			after time.Duration
+			want  bool
+		}{{"max", limitInterval, false}, {"100000", limitInterval, true}, {"max", limitInterval + warningHold, false}} {
+			if err := os.WriteFile(filepath.Join(root, "sys/fs/cgroup/memory.max"), []byte(step.limit), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(step.after)
+			synctest.Wait()
+			if got := warning(); (got != nil) != step.want {
+				t.Errorf("with memory.max %s: got the warning %+v, want one: %v", step.limit, got, step.want)
+			}
+		}
+	})
 }
