@@ -52,7 +52,8 @@ func TestOnlyAcceptedUserRemovalCancelsWaitingClaims(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newStoredLab(t)
 			node := &nodeWithQueue{Node: l.node, refusal: c.refusal, liveError: c.liveError}
-			status, text := doRequest(t, newTestServer(t, node, Config{Auth: l}), "DELETE", "/v1/users/ann?"+c.query, "", auth.TokenHeader, "olga")
+			status, text := doRequest(t, newTestServer(t, node, Config{Auth: l}), "DELETE", "/v1/users/ann?"+c.query, "",
+				auth.TokenHeader, "olga", wire.HeaderRequestID, requestID(99).String())
 			if (status == 200) != (c.want == "") || !strings.Contains(text, string(c.want)) {
 				t.Errorf("got %d %s, want the code %q", status, text, c.want)
 			}
