@@ -14,6 +14,9 @@ type Process struct {
 	MemoryMiB int64  // 0 if unknown
 }
 
+// FullMemory stands for whatever fills the memory of a GPU, if the driver lists no process that does.
+var FullMemory = Process{Program: "memory over half full"}
+
 const (
 	unclaimedPrefix = "in use without a claim by "
 	unknownUser     = "an unknown user"

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -117,6 +118,9 @@ func (o occupants) String() string {
 
 func describeUnclaimed(u wire.Unclaimed) string {
 	h := u.Holder
+	if h.PID == 0 && h.Command == gpu.FullMemory.Program {
+		return treeview.Printable("a GPU of " + u.Host + " is in use without a claim: its memory is over half full")
+	}
 	who := fmt.Sprintf("%s of %s (pid %d)", cmp.Or(h.Name, h.Command, "a process"), cmp.Or(h.User, "an unknown user"), h.PID)
 	if u.Unconfirmed {
 		return treeview.Printable(who + " may still run without a claim: no recent report from the agent of " + u.Host)

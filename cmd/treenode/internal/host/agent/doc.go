@@ -23,8 +23,9 @@
 //     what runs without a claim, and writes the run directory.
 //   - Reconnecting switches to the cluster that has replaced the known one, as after a restore.
 //   - Reporting sends the heartbeat, once the host has been published.
-//   - Pausing waits for the interval, or at most 10 seconds after a failure or while a job lacks
-//     its claim. A late reading, or the exit of a process without a claim, ends the pause.
+//   - Pausing waits for the interval, or at most 10 seconds after a failure, while a job lacks
+//     its claim, or while an unclaimed GPU is full. A late reading, or the exit of a process without
+//     a claim, ends the pause.
 //
 // # Ownership
 //
@@ -102,6 +103,7 @@
 // an unclaimed GPU, a process that is older than the GPU's claims and another user's,
 // a job that has lost its claim, or any holder of an unclaimed GPU's lock. The reason
 // names the process. Run also reports these to the cluster, with jobs that have no GPU.
+// Memory counts as such a use, gpu.FullMemory, if two readings find an unclaimed GPU over half full.
 //
 // A GPU is also cordoned while it has a gpu.Fault: it is broken, its driver fails or is
 // gone, or the driver's first answer about it is outstanding. Jobs then wait for it.

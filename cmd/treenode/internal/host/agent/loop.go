@@ -113,6 +113,7 @@ func Run(ctx context.Context, c *client.Client, config Config, system System, ev
 // the pass continues with the last reading, or with what the files say.
 func (l *loop) read(ctx context.Context) (state, error) {
 	l.report.forgetHiddenProcesses()
+	wasFull := l.report.unclaimed.full
 	l.report = Report{}
 	if l.arrived == nil {
 		l.awaitReading(ctx)
@@ -132,6 +133,12 @@ func (l *loop) read(ctx context.Context) (state, error) {
 	}
 	if l.machine != nil {
 		l.machine.Ignore(l.Ignored)
+		// A reading may show the memory of a job that ends before the claims are read, or that has just
+		// ended. So it takes a new reading, after a pass that found the GPU full and without a claim.
+		for _, g := range l.machine.GPUs() {
+			confirmed := l.fresh && slices.Contains(wasFull, g.Location)
+			g.Unconfirmed = !confirmed && !l.Once
+		}
 	}
 	if l.fresh { // before publishing, because work during an outage counts too
 		l.idle = l.idle.next(l.machine, time.Now())
@@ -237,7 +244,7 @@ func (l *loop) sendReport(ctx context.Context) (state, error) {
 // and when a late reading arrives.
 func (l *loop) pause(ctx context.Context) (state, error) {
 	pause, found := l.Interval, l.report.unclaimed
-	if l.err != nil || slices.ContainsFunc(found.uses, func(u wire.UnclaimedUse) bool { return u.Job || u.PID == 0 }) {
+	if l.err != nil || len(found.full) > 0 || slices.ContainsFunc(found.uses, func(u wire.UnclaimedUse) bool { return u.Job || u.PID == 0 }) {
 		pause = min(pause, maxRetryDelay)
 	}
 	for over := l.system.Clock.After(pause); ; {

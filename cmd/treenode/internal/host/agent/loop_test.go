@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -180,4 +181,47 @@ func TestOldReadingOfHiddenProcess(t *testing.T) {
 			t.Errorf("the process had a claim: %t; got the cordon %+v, want one only without a claim", hadClaim, got)
 		}
 	}
+}
+
+func TestFullGPU(t *testing.T) {
+	t.Parallel()
+	full := func() *hardware.Machine {
+		m := gpuMachine()
+		m.PCI[0].GPU.Memory = m.Root().NVIDIAMemory(nvsmi.Card{Usage: nvsmi.Usage{MemoryMiB: 1000, UsedMiB: 900}})
+		return m
+	}
+	c, system := connect(t, clienttest.New(t)), LocalSystem("/", t.TempDir(), 0)
+	must(Publish(t.Context(), c, gpuMachine(), hardware.Options{}))(t)
+	system.Clock = steppedClock{}
+	l := &loop{Config: Config{Interval: time.Hour}, client: c, system: system, pending: make(chan *sample)}
+	l.events.NotReported = func(err error) { t.Error(err) }
+	// pass checks the GPU's state after a pass. m is nil if no new reading has arrived.
+	pass := func(when string, m *hardware.Machine, want string) {
+		t.Helper()
+		if m != nil {
+			l.arrived = &sample{machine: m}
+		}
+		must(l.read(t.Context()))(t)
+		must(l.publish(t.Context()))(t)
+		noError(t, l.err)
+		g := must(c.Status(t.Context(), client.StatusFilter{}))(t).Hosts[0].GPUs[0]
+		cordon := must(c.Provider(t.Context(), cardName))(t).Cordon
+		if g.State != want || g.Reason != "" || (cordon != nil) != (want == wire.GPUUnclaimed) {
+			t.Errorf("%s: got the state %q, the reason %q and the cordon %+v; want %q", when, g.State, g.Reason, cordon, want)
+		}
+	}
+	question := client.Question{Groups: []wire.Group{{Resources: map[string]int64{gpu.Class: 1}}}}
+	claim := must(c.ClaimFound(t.Context(), wire.FindClaim{Project: "lab", User: "eva", Question: question}))(t)
+	pass("with a claim", full(), wire.GPUClaimed)
+	pass("still with a claim", full(), wire.GPUClaimed)
+	must(c.Release(t.Context(), claim.Chosen[0].Consumer))(t)
+	pass("just after the release", full(), wire.GPUFree)
+	pass("with the same reading", nil, wire.GPUFree)
+	pass("with a second reading", full(), wire.GPUUnclaimed)
+	pass("while nvidia-smi fails", withoutSMI(), wire.GPUUnclaimed)
+	l.report = Report{}
+	pass("after a restart", full(), wire.GPUUnclaimed)
+	pass("when it is empty", gpuMachine(), wire.GPUFree)
+	l.Once = true
+	pass("with --once", full(), wire.GPUUnclaimed)
 }

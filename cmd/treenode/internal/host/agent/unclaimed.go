@@ -25,6 +25,8 @@ type unclaimed struct {
 	uses []wire.UnclaimedUse
 	// pids are the processes whose end is news.
 	pids []int
+	// full are the locations of the GPUs that are over half full without a claim or a process.
+	full []string
 	// observed is when the pass began to look at the locks and the claims.
 	observed time.Time
 }
@@ -32,7 +34,9 @@ type unclaimed struct {
 // add records that a process uses devices. A process on several GPUs gets one entry.
 func (u *unclaimed) add(p gpu.Process, use wire.UnclaimedUse) {
 	use.User, use.Command = p.User, p.Program
-	if i := slices.IndexFunc(u.uses, func(o wire.UnclaimedUse) bool { return !o.Job && !use.Job && o.PID == use.PID }); i >= 0 {
+	if i := slices.IndexFunc(u.uses, func(o wire.UnclaimedUse) bool {
+		return !o.Job && !use.Job && o.PID == use.PID && o.Command == use.Command
+	}); i >= 0 {
 		u.uses[i].Providers = append(u.uses[i].Providers, use.Providers...)
 	} else if len(u.uses) < wire.MaxUnclaimedUses {
 		u.uses = append(u.uses, use)
@@ -120,7 +124,7 @@ func (p *plan) findUnclaimed() error {
 	}
 	p.unclaimed.observed = time.Now()
 	holders := p.system.Locks.Holders(lockable)
-	if len(holders) == 0 && !slices.ContainsFunc(gpus, func(w *component) bool { return len(p.processesOn(w)) > 0 }) {
+	if len(holders) == 0 && !slices.ContainsFunc(gpus, func(w *component) bool { return len(p.processesOn(w)) > 0 || isFull(w) }) {
 		return nil
 	}
 	claims, err := p.loadClaims()
@@ -222,16 +226,29 @@ func (p *plan) withholdUnclaimed(w *component, claims []*hostClaim, holders []Lo
 			p.unclaimed.add(h.Process, wire.UnclaimedUse{PID: int64(h.PID), Providers: []string{w.UUID}})
 		}
 	}
+	named, wasCordoned := namedProcess(w)
+	if len(users)+len(claims) == 0 && isFull(w) {
+		p.unclaimed.full = append(p.unclaimed.full, w.gpu.Location)
+		if wasCordoned || !w.gpu.Unconfirmed {
+			users = append(users, gpu.FullMemory)
+			p.unclaimed.add(gpu.FullMemory, wire.UnclaimedUse{Providers: []string{w.UUID}})
+		}
+	}
 	if len(users) == 0 {
 		return
 	}
 	// Keep the cordon's reason unchanged as long as the process that it names is running.
-	named, wasCordoned := namedProcess(w)
-	if !wasCordoned || !slices.ContainsFunc(users, func(q gpu.Process) bool { return q.PID == named.PID }) {
+	if !wasCordoned || named.PID == 0 || !slices.ContainsFunc(users, func(q gpu.Process) bool { return q.PID == named.PID }) {
 		named = users[0]
 	}
 	w.outOfService = wire.AgentReason + named.UnclaimedReason()
 	p.addNote("%s is out of service: it is %s", w.Name, named.UnclaimedReason())
+}
+
+// isFull reports whether a GPU's memory is over half full. While nvidia-smi fails, the last result stays.
+func isFull(w *component) bool {
+	named, _ := namedProcess(w)
+	return w.gpu.Full || (w.gpu.Incomplete && named == gpu.FullMemory)
 }
 
 // namedProcess returns the process for which the agent has cordoned w, if any.

@@ -109,6 +109,7 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 	for i := range gpus {
 		g := &gpus[i]
 		g.Unusable, g.Processes = g.facts.Unusable, nil
+		g.memory = hardware.MemoryUse{}
 		switch {
 		case g.Unusable != "":
 		case g.simulated:
@@ -118,13 +119,17 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 		case g.vendor == nvidia:
 			d.checkNVIDIA(g, report)
 			g.indexCertain = g.indexCertain && !d.Root.HasMPSDaemon() && (!byAgent || !d.Root.HidesCards(report))
-			if byAgent { // such as the previous job's
+			if byAgent { // the memory and the processes may have been the previous job's
+				g.memory = hardware.MemoryUse{}
 				g.Processes = slices.DeleteFunc(g.Processes, func(p gpu.Process) bool { return !d.Root.Running(p.PID) })
 			}
 		case g.vendor == amd:
 			checkAMD(g, kfd)
 		}
 		g.Processes = record.Ignored.Remove(g.Processes)
+		if len(g.Processes) == 0 && g.memory.Full(record.Ignored) {
+			g.Processes = []gpu.Process{gpu.FullMemory}
+		}
 		if g.Shared {
 			g.Processes = nil // on a shared GPU, they may belong to other claims
 		}
@@ -142,6 +147,7 @@ func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
 		if card.UUID == g.uuid {
 			g.index, g.indexCertain = strconv.Itoa(card.Index), report.IndicesAreCUDAs()
 			g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(card.Processes)
+			g.memory = d.Root.NVIDIAMemory(card)
 			if card.MIG {
 				g.Unusable = "it is in MIG mode"
 			}
@@ -171,6 +177,7 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 		if device.Location == g.location {
 			g.index = device.Index
 			g.Processes = device.Processes
+			g.memory = device.Memory
 			g.uuid = rocrUUID(device, kfd)
 			return
 		}

@@ -132,6 +132,19 @@ func TestCheckNVIDIA(t *testing.T) {
 	expect(mine, Auto, "does not respond")
 }
 
+func TestCheckFullCard(t *testing.T) {
+	fake := nvsmitest.New(t, nvsmitest.Card{Address: "0000:02:00.0", UUID: "GPU-b", MemoryMiB: 1000, UsedMiB: 900})
+	d := &Driver{Root: hardware.Root(t.TempDir()), SMI: nvsmi.Runner{Program: fake.Program}}
+	card := claimed("gpu:GPU-b", "0")
+	if got, want := prepare(t, d, Auto, card), "card is in use without a claim: its memory is over half full"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	card.Inventories["PGPU"] = wire.InventoryUsage{Inventory: wire.Inventory{Total: 1}, Capacity: 2}
+	if got, want := prepare(t, d, Auto, card), "CUDA=0"; !strings.Contains(got, want) {
+		t.Errorf("shared card: got %q, want %q", got, want)
+	}
+}
+
 func TestCheckAMD(t *testing.T) {
 	root := t.TempDir()
 	d := &Driver{Root: hardware.Root(root)}
@@ -140,6 +153,9 @@ func TestCheckAMD(t *testing.T) {
 		{"topology/nodes/2/properties", "simd_count 8\nlocation_id 512\n", "ROCR=1 HIP=0"},
 		{"topology/nodes/2/properties", "simd_count 8\nlocation_id 512\nunique_id 171\n", "ROCR=GPU-00000000000000ab HIP=0"},
 		{"topology/nodes/1/properties", "simd_count 8\nlocation_id 256\nunique_id 171\n", "ROCR=1 HIP=0"},
+		{"topology/nodes/2/mem_banks/0/properties", "heap_type 1\nsize_in_bytes 8000000000\n", "ROCR=1 HIP=0"},
+		{"../../../bus/pci/devices/0000:02:00.0/mem_info_vram_used", "5000000000", "over half full"},
+		{"../../../bus/pci/devices/0000:02:00.0/mem_info_vram_used", "300000000", "ROCR=1 HIP=0"},
 		{"topology/nodes/2/gpu_id", "42", "ROCR=1 HIP=0"},
 		{"proc/1/queues/0/gpuid", "42", "in use without a claim"},
 		{"topology/nodes/3/properties", "simd_count 8\nlocation_id 513\n", "repartitioned"},
@@ -184,6 +200,9 @@ func TestSlowDriverUsesAgentsReading(t *testing.T) {
 		{"a process", uses(os.Getpid(), "train"), "in use without a claim"},
 		{"a process that has exited", uses(exited, "train"), "CUDA=1 "},
 		{"an ignored program", uses(os.Getpid(), "ollama"), "CUDA=1 "},
+		{"memory that may be free by now", func(r *hardware.NVIDIAReading, _ string) {
+			r.Report.Cards[1].Usage = nvsmi.Usage{MemoryMiB: 1000, UsedMiB: 900}
+		}, "CUDA=1 "},
 		{"a failed reading", func(r *hardware.NVIDIAReading, _ string) { r.Report.Cards = nil }, "CUDA=GPU-b"},
 		{"an old reading", func(r *hardware.NVIDIAReading, _ string) { r.At = r.At.Add(-time.Hour) }, "CUDA=GPU-b"},
 		{"another card is lost", func(r *hardware.NVIDIAReading, _ string) { r.Report.Lost = []string{"0000:03:00.0"} }, "CUDA=GPU-b"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"reflect"
 	"strings"
 	"syscall"
 	"testing"
@@ -243,5 +244,29 @@ func TestLimits(t *testing.T) {
 	}
 	if len(m.Disks) != 0 { // "gone..." sorts before "vda"
 		t.Errorf("disks %v", m.Disks)
+	}
+}
+
+func TestFilesThatEndWithNUL(t *testing.T) {
+	f := loadFixture(t, "numa")
+	want := f.read(t)
+	for path, content := range f {
+		if !strings.HasPrefix(content, "-> ") {
+			f[path] = content + "\x00"
+		}
+	}
+	got := f.read(t)
+	got.root = want.root
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got the machine\n%+v\nwant\n%+v", got, want)
+	}
+}
+
+func TestHasArgument(t *testing.T) {
+	root := fixture{"/proc/7/cmdline": "treenode\x00run\x00last\x00"}.write(t)
+	for argument, want := range map[string]bool{"run": true, "last": true, "las": false, "treenode": false} {
+		if got := root.HasArgument(7, argument); got != want {
+			t.Errorf("%q: got %t, want %t", argument, got, want)
+		}
 	}
 }

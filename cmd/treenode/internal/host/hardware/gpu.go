@@ -21,10 +21,14 @@ type GPUDevice struct {
 	// ID is the hardware identifier of a part of a card, as "<kind>:<value>", if any.
 	ID string
 
-	// UsedMiB, Utilization and Processes change all the time, and are not published.
+	// These fields change all the time, and are not published.
 	UsedMiB     int64
 	Utilization int           // in percent; -1 if unknown
 	Processes   []gpu.Process // those that compute, sorted by PID
+	Memory      MemoryUse
+	Full        bool // Memory is over half full; set by Machine.Ignore
+	// Unconfirmed is set by the agent if Full may be due to a job that has just ended.
+	Unconfirmed bool
 
 	// Incomplete means that nvidia-smi is missing or failed. The memory, index,
 	// instances and processes are then unknown, not absent.
@@ -108,7 +112,7 @@ func notAGPU(f PCIFunction) string {
 	if vendor, ok := consoleVendors[f.Vendor]; ok {
 		return "a console of " + vendor
 	}
-	const rageXL, es1000, strixHalo = 0x4752, 0x515e, 0x1586
+	const rageXL, es1000 = 0x4752, 0x515e
 	switch id := f.Device; f.Vendor {
 	case pciIntel:
 		// Integrated graphics always has this slot. A virtual machine may put a card there.

@@ -18,6 +18,8 @@ const (
 	// minKFDProcessBytes is the GPU memory from which a process counts as using the GPU. Merely
 	// opening it allocates less.
 	minKFDProcessBytes = 16 << 20
+	// These are the device IDs of the GPUs that use the host's memory.
+	strixHalo, mi300A = 0x1586, 0x74a0
 )
 
 // kfdNode is a GPU node of KFD's topology.
@@ -61,6 +63,9 @@ func ReadKFD(root Root) map[string][]*GPUDevice {
 		}
 	}
 	root.addKFDProcesses(nodes)
+	for _, node := range nodes {
+		node.Memory = root.amdMemory(node)
+	}
 	return cards
 }
 

@@ -243,3 +243,58 @@ func TestGPUMemoryIsNotTheHosts(t *testing.T) {
 		t.Errorf("got %d kB in the nodes %+v, want %d kB, with node 9 and without node 8", m.MemoryKB, m.Nodes, wantKB)
 	}
 }
+
+func TestFullNVIDIACard(t *testing.T) {
+	lists := func(kind, name string) string { return nvsmitest.Process(os.Getpid(), kind, name, -1) } // with 300 MiB
+	root := withoutPCI(t).withCard("21", "10de:2330", "nvidia").write(t)
+	for name, test := range map[string]struct {
+		card nvsmitest.Card
+		want bool
+	}{
+		"half full":                 {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 500}, false},
+		"over half full":            {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 501}, true},
+		"unknown size":              {nvsmitest.Card{MemoryMiB: -1, UsedMiB: 700}, false},
+		"Grace Hopper":              {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Model: "NVIDIA GH200 480GB"}, false},
+		"MIG":                       {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Instances: []string{"MIG-x"}}, false},
+		"job that may have ended":   {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "python")}, false},
+		"small desktop":             {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 310, Processes: lists("G", "Xorg")}, false},
+		"desktop that fills it":     {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "gnome-shell")}, true},
+		"idle MPS server":           {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "nvidia-cuda-mps-server")}, true},
+		"ignored program":           {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "ollama")}, false},
+		"ignored graphical program": {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("G", "obs")}, false},
+		"beside an ignored program": {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 900, Processes: lists("C", "ollama")}, true},
+	} {
+		test.card.Address, test.card.UUID = "0000:21:00.0", "GPU-21"
+		m, err := Sample(t.Context(), root, &nvsmi.Runner{Program: nvsmitest.New(t, test.card).Program})
+		if err != nil {
+			t.Fatal(err)
+		}
+		m.Ignore(Programs{"ollama", "obs"})
+		if g := m.PCI[0].GPU; g.Full != test.want || !g.Fault.IsZero() {
+			t.Errorf("%s: got full=%t and the fault %q, want full=%t and no fault", name, g.Full, g.Fault.Problem, test.want)
+		}
+	}
+}
+
+func TestFullAMDCard(t *testing.T) {
+	for _, test := range []struct {
+		name, ids           string
+		usedGiB, processGiB int // of 16
+		want                bool
+	}{
+		{"half full", "1002:740f", 8, 0, false},
+		{"over half full", "1002:740f", 9, 0, true},
+		{"job that may have ended", "1002:740f", 9, 8, false},
+		{"Strix Halo", "1002:1586", 9, 0, false},
+		{"MI300A", "1002:74a0", 9, 0, false},
+	} {
+		f := withoutPCI(t).withCard("03", test.ids, "amdgpu").withKFDNode(1, 0x300, 0xa, 0)
+		f[pciDir+"/0000:03:00.0/mem_info_vram_used"] = fmt.Sprint(int64(test.usedGiB) << 30)
+		f[kfdDir+"/proc/71/vram_101"] = fmt.Sprint(int64(test.processGiB) << 30)
+		m := f.read(t)
+		m.Ignore(nil)
+		if got := m.PCI[0].GPU.Full; got != test.want {
+			t.Errorf("%s: got full=%t, want %t", test.name, got, test.want)
+		}
+	}
+}

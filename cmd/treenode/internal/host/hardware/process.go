@@ -180,5 +180,5 @@ func (r Root) Started(pid int) time.Time {
 // HasArgument reports whether a process has the given argument.
 func (r Root) HasArgument(pid int, argument string) bool {
 	text, _ := r.text(fmt.Sprintf("/proc/%d/cmdline", pid)) // a hidden process has none
-	return strings.Contains(text, "\x00"+argument+"\x00")
+	return strings.Contains(text+"\x00", "\x00"+argument+"\x00")
 }

@@ -72,13 +72,14 @@ func (r Root) read(path string) ([]byte, *FileError) {
 	return data, nil
 }
 
-// text returns a file's content without surrounding white space.
+// text returns a file's content without surrounding white space. It also drops the NUL byte with which some
+// kernels end files such as cpulist.
 func (r Root) text(path string) (string, *FileError) {
 	data, err := r.read(path)
 	if err != nil {
 		return "", err
 	}
-	return strings.TrimSpace(string(data)), nil
+	return strings.Trim(string(data), " \t\r\n\x00"), nil
 }
 
 // number returns the decimal number in a file, which must be in [low, high].

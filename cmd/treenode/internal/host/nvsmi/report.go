@@ -33,6 +33,8 @@ type Card struct {
 	Utilization int
 	// Unified is set if the card has no memory of its own, and uses the host's.
 	Unified bool
+	// Coherent is set if the host can use the card's memory as its own, as on Grace Hopper.
+	Coherent bool
 	// Unusable is why the card runs no programs; empty if it does.
 	Unusable string
 	// Fault is set too if the cause is not the card's configuration.
@@ -248,8 +250,10 @@ func (c xmlCard) convert() Card {
 	if model := strings.TrimSpace(c.Model); isValue(model) && model != unknownError && !strings.Contains(model, "GPU is lost") && !strings.Contains(model, "requires reset") {
 		card.Model = model
 	}
+	// Old drivers report no addressing mode.
+	card.Coherent = strings.TrimSpace(c.Addressing) == "ATS" || strings.Contains(card.Model, "GH200")
 	// A GB10 reports no memory. Its address translation tells it from a card that hides its size.
-	card.Unified = !isValue(c.Memory.Total) && !card.MIG && (strings.Contains(card.Model, "GB10") || strings.TrimSpace(c.Addressing) == "ATS")
+	card.Unified = !isValue(c.Memory.Total) && !card.MIG && (strings.Contains(card.Model, "GB10") || card.Coherent)
 	card.Fault = c.fault()
 	if card.Fault.IsZero() && card.UUID == "" {
 		card.Fault = gpu.Fault{Problem: "nvidia-smi reports no UUID", Remedy: RebootRemedy}

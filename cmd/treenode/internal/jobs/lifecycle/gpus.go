@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/gpuenv"
@@ -12,6 +13,12 @@ import (
 
 // This file checks the claimed GPUs just before the command starts, and names them in its
 // environment.
+
+const (
+	// freeMemoryTimeout is how long a job keeps its claim while the driver may be freeing the previous job's memory.
+	freeMemoryTimeout  = 5 * time.Second
+	freeMemoryInterval = time.Second / 2
+)
 
 // prepareGPUs adds the claimed GPUs to the command's environment. If a new claim has GPUs that
 // the command must not start on, it records them in r.rejected instead.
@@ -23,7 +30,7 @@ func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) 
 		return fmt.Errorf("cannot restrict the command to its GPUs: %w. Run \"treenode agent\" on this machine to publish each GPU as its own provider", err)
 	}
 	if len(r.location.remoteGPUs()) == 0 {
-		if gpus, err = r.machine.Driver.Check(ctx, gpus); ctx.Err() != nil {
+		if gpus, err = r.checkGPUs(ctx, gpus); ctx.Err() != nil {
 			return context.Cause(ctx)
 		} else if err != nil {
 			r.warn("warning: %v; other processes may be using the GPUs", err)
@@ -40,6 +47,16 @@ func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) 
 	}
 	r.env, err = gpuenv.Environ(r.env, gpus, r.Naming)
 	return err
+}
+
+// checkGPUs asks the driver about the GPUs, and repeats that for a short time while one is full.
+func (r *runner) checkGPUs(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
+	for start := time.Now(); ; {
+		checked, err := r.machine.Driver.Check(ctx, gpus)
+		if !slices.ContainsFunc(checked, gpuenv.GPU.Full) || time.Since(start) >= freeMemoryTimeout || !Pause(ctx, freeMemoryInterval) {
+			return checked, err
+		}
+	}
 }
 
 func withProblems(gpus []gpuenv.GPU) []gpuenv.GPU {

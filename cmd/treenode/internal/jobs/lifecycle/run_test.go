@@ -49,6 +49,7 @@ func TestJobWaitsForDeviceInUse(t *testing.T) {
 	for name, use := range map[string]func(*box){
 		"lock":    func(b *box) { b.holder = &fakeLocks{} },
 		"process": func(b *box) { b.stray = []gpu.Process{{PID: 7}} },
+		"memory":  func(b *box) { b.stray = []gpu.Process{gpu.FullMemory} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(_ *testing.T, b *box) {
@@ -60,6 +61,22 @@ func TestJobWaitsForDeviceInUse(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestJobKeepsClaimWhileMemoryIsFreed(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		log := b.acceptRefusals()
+		b.stray = []gpu.Process{gpu.FullMemory}
+		j := b.start(func(s *runArgs) { s.Wait = 0 })
+		time.Sleep(3 * time.Second)
+		b.set(func() { b.stray = nil })
+		j.awaitState(Running)
+		b.set(func() {
+			if log.refused != 0 {
+				t.Errorf("got %d refusals, want none", log.refused)
+			}
+		})
+	})
 }
 
 func TestTimeLimitKeepsClaimDuringGrace(t *testing.T) {

@@ -1,6 +1,7 @@
 package nvsmitest
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,8 @@ type Card struct {
 	Address, Model, UUID string
 	// MemoryMiB is reported as N/A if it is negative.
 	MemoryMiB int
+	// UsedMiB is 5 if it is zero.
+	UsedMiB int
 	// Processes holds XML from Process.
 	Processes string
 	// Instances holds the UUIDs of MIG instances with the profile 1g.10gb. Instance i
@@ -70,8 +73,8 @@ func (f *Fake) Set(cards ...Card) {
 				"<fb_memory_usage><total>9728 MiB</total></fb_memory_usage></mig_device>\n", j, j+7)
 		}
 		card := fmt.Sprintf("<gpu id=\"0000%s\"><product_name>%s</product_name><uuid>%s</uuid><mig_mode><current_mig>%s</current_mig></mig_mode>\n"+
-			"<mig_devices>%s</mig_devices><fb_memory_usage><total>%s</total><used>5 MiB</used></fb_memory_usage>\n<processes>%s</processes></gpu>\n",
-			strings.ToUpper(c.Address), c.Model, c.UUID, mode, instances, memory, c.Processes)
+			"<mig_devices>%s</mig_devices><fb_memory_usage><total>%s</total><used>%d MiB</used></fb_memory_usage>\n<processes>%s</processes></gpu>\n",
+			strings.ToUpper(c.Address), c.Model, c.UUID, mode, instances, memory, cmp.Or(c.UsedMiB, 5), c.Processes)
 		xml.WriteString(card)
 		f.write(fmt.Sprint("nvidia-smi.-q", i), head+card+tail) // for -i
 		fmt.Fprintf(&topo, "GPU%d", i)
