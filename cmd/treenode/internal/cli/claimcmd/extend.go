@@ -129,12 +129,17 @@ func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) err
 	if err != nil && !client.IsRejected(err) { // a missing flag is a usage error, also without a cluster
 		return cmdutil.Usagef("%s\nA claim with a notice for idle GPUs needs none, but this one can't be looked up now", usage)
 	}
-	if hold.IdleStopAt == nil && hold.IdleReason == "" {
+	// The first attempt of a repeated command may have withdrawn the notice.
+	hasNotice := hold.IdleStopAt != nil || hold.IdleReason != ""
+	if !hasNotice && (err != nil || !s.Cmd.Flags().Changed("request-id")) {
 		return cmdutil.Usagef(usage)
 	}
 	result, err := s.ExtendHold(ctx, hold.Consumer, wire.HoldRequest{KeepEnd: true})
 	if err != nil {
 		return s.ShowResult(result, err)
+	}
+	if !hasNotice && !result.Replayed {
+		return cmdutil.Usagef(usage)
 	}
 	return s.Show(result, func(out io.Writer) error { // the result lists no change
 		text := "The notice is withdrawn, and the idle time starts anew."

@@ -112,6 +112,8 @@ func aggregateRename() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			// A retry cannot use the old name, which may be gone.
+			s.RetryCommand = []string{"treenode", "aggregate", "rename", found[0], args[1]}
 			return s.ShowResult(s.NameAggregate(ctx, found[0], args[1]))
 		}),
 	})

@@ -104,7 +104,7 @@ func NewDrain() *cobra.Command {
 	})
 	f := cmd.Flags()
 	f.StringVar(&d.reason, "reason", "", "reason shown to other users")
-	f.DurationVar(&d.wait, "wait", 0, "how long to wait (default: no limit; with --release "+defaultReleaseWait.String()+")")
+	f.DurationVar(&d.wait, "wait", 0, "how long to wait; 0 for no limit (default: no limit; with --release "+defaultReleaseWait.String()+")")
 	f.BoolVar(&d.release, "release", false, "after --wait, stop the jobs there, and release what is still claimed")
 	bulkstop.AddFlag(cmd)
 	f.BoolVar(&d.yes, "yes", false, "with --release: skip the confirmation")
@@ -201,10 +201,12 @@ func (d *drain) printHolders(holders occupants, names lookup.NameIndex, dry bool
 	})
 }
 
+const endlessWait = "--wait 0s waits without a time limit, so nothing is released. To release the claims now, use --wait 1s."
+
 // releaseQuestion returns the question that confirms --release.
 func releaseQuestion(wait time.Duration) string {
 	if wait == 0 {
-		return "--wait 0s waits without a time limit, so nothing is released. To release the claims now, use --wait 1s. Wait anyway?"
+		return endlessWait + " Wait anyway?"
 	}
 	return fmt.Sprintf("Release the claims that remain after %v?", wait)
 }
@@ -218,6 +220,9 @@ func (d *drain) waitAndRelease(ctx context.Context, first occupants, done *drain
 		if !d.s.Confirm(releaseQuestion(d.wait)) {
 			return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("nothing was released; %s is cordoned", d.name)}
 		}
+	}
+	if d.release && d.yes && d.wait == 0 {
+		render.Linef(d.s.Cmd.ErrOrStderr(), "warning: %s", endlessWait)
 	}
 	left, err := d.awaitEmpty(ctx, first, d.wait)
 	if err != nil || left.empty() {

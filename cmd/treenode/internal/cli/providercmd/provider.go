@@ -181,7 +181,16 @@ func providerRename() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := renameWithChildren(t, args[0], args[1]); err != nil {
+			top, err := t.Data(args[0])
+			if err != nil {
+				return err
+			}
+			if top.Name == args[1] { // as in a retry, whose request ID belongs to a transaction that cannot be built again
+				return s.ShowResult(s.RenameProvider(client.WithRequestID(ctx, ""), top.UUID, top.Name))
+			}
+			// A retry cannot use the old name, which may be gone.
+			s.RetryCommand = []string{"treenode", "provider", "rename", top.UUID, args[1]}
+			if err := renameWithChildren(t, top, args[1]); err != nil {
 				return err
 			}
 			return s.ShowResult(s.Txn(ctx, t.Diff()))
@@ -193,11 +202,7 @@ func providerRename() *cobra.Command {
 
 // renameWithChildren renames a provider and the descendants whose names start with its name:
 // renaming host-1 to node-7 turns host-1-gpu-0 into node-7-gpu-0.
-func renameWithChildren(t *client.Tree, ref, name string) error {
-	top, err := t.Data(ref)
-	if err != nil {
-		return err
-	}
+func renameWithChildren(t *client.Tree, top client.ProviderData, name string) error {
 	all, err := t.UUIDs(top.UUID)
 	if err != nil {
 		return err

@@ -159,12 +159,12 @@ func (s *Session) retryCommandLine(id string) string { return s.CommandLine("--r
 func (s *Session) CommandLine(flags ...string) string {
 	words, args := strings.Fields(s.Cmd.CommandPath()), s.Cmd.Flags().Args()
 	if s.RetryCommand != nil {
-		words, args = s.RetryCommand, nil
+		words, args = slices.Clone(s.RetryCommand), nil
 	}
 	s.Cmd.Flags().Visit(func(f *pflag.Flag) {
 		list, isList := f.Value.(pflag.SliceValue)
 		switch {
-		case slices.Contains(flags, "--"+f.Name):
+		case slices.Contains(flags, "--"+f.Name), slices.Contains(s.RetryCommand, "--"+f.Name):
 		case isList && f.Value.Type() == "stringArray": // its values may contain commas
 			for _, value := range list.GetSlice() {
 				words = append(words, "--"+f.Name, value)

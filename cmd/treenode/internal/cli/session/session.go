@@ -23,7 +23,7 @@ type Session struct {
 	Wide         bool   // show all table columns
 	StopProgress func() // clears the progress line; call it before printing
 	// RetryCommand, if not nil, replaces the command and its arguments in the retry hint after an
-	// unknown outcome.
+	// unknown outcome. Its flags replace those that the user gave.
 	RetryCommand []string
 	// Names maps UUIDs of consumers and aggregates to the names that the user gave.
 	Names map[string]string
