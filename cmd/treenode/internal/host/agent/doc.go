@@ -107,7 +107,9 @@
 //
 // A GPU is also cordoned while it has a gpu.Fault: it is broken, its driver fails or is
 // gone, or the driver's first answer about it is outstanding. Jobs then wait for it.
-// If the agent cannot cordon, it marks the GPU as unusable.
+// If the agent cannot cordon, it marks the GPU as unusable, and jobs do not wait for it. In a
+// container, nvidia-smi can fail although the cards work, so "agent --once --root DIR" does
+// not cordon new cards for that failure.
 //
 // If nvidia-smi fails, the published facts, faults and MIG instances stay as they are.
 //
