@@ -1,6 +1,9 @@
 package ui
 
 import (
+	"bytes"
+	"compress/gzip"
+	"errors"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
@@ -41,9 +44,10 @@ func TestPageIsServed(t *testing.T) {
 }
 
 // Every referenced file is embedded, every embedded file is referenced and has the
-// right media type, and no script turns text into markup.
+// right media type, and no script turns text into markup. No script is loaded late, when
+// the node may be down or have another version.
 func TestEmbeddedFiles(t *testing.T) {
-	referencePattern := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from '\./([^']+)'|import\('\./([^']+)'\)`)
+	referencePattern := regexp.MustCompile(`(?:src|href)="([^"#]+)"|from '\./([^']+)'`)
 	mediaTypes := map[string]string{"js": "text/javascript", "css": "text/css", "html": "text/html", "svg": "image/svg+xml"}
 	var size int
 	referenced := map[string]bool{"page/index.html": true}
@@ -55,15 +59,15 @@ func TestEmbeddedFiles(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		size += len(content)
+		size += compressedSize(t, content)
 		for _, found := range referencePattern.FindAllStringSubmatch(string(content), -1) {
-			other := "page/" + found[1] + found[2] + found[3]
+			other := "page/" + found[1] + found[2]
 			referenced[other] = true
 			if _, err := fs.Stat(files, other); err != nil {
 				t.Errorf("%s wants %s: %v", name, other, err)
 			}
 		}
-		for _, markup := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "http://", "https://"} {
+		for _, markup := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "import(", "http://", "https://"} {
 			if strings.Contains(strings.ReplaceAll(string(content), "http://www.w3.org/2000/svg", ""), markup) {
 				t.Errorf("%s has %s", name, markup)
 			}
@@ -87,7 +91,18 @@ func TestEmbeddedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size > 200_000 {
-		t.Errorf("the page has %d bytes, which is more than 200 kB", size)
+	if size > 100_000 {
+		t.Errorf("got %d bytes of compressed files, want at most 100 kB", size)
 	}
+}
+
+func compressedSize(t *testing.T, content []byte) int {
+	t.Helper()
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, err := w.Write(content)
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return compressed.Len()
 }

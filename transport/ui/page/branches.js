@@ -13,11 +13,13 @@ export const deep = 8, maxListed = 5000;
 export const maxHolders = 200;
 
 // readChildren sets branch.children, in order of creation, and returns the log index of its first read.
-export async function readChildren(branch, depth, signal) {
-  if (branch.size <= (depth < deep ? smallTree : maxListed)) return readSubtree(branch, signal);
+// With brief, it leaves out the holders of a small subtree, which saves a request and most of the bytes.
+export async function readChildren(branch, depth, signal, brief = false) {
+  const maxWhole = brief ? 0 : smallTree;
+  if (branch.size <= (depth < deep ? maxWhole : maxListed)) return readSubtree(branch, signal);
   const overview = await ask('overview', { query: { below: branch.name }, signal });
   branch.size ??= sum(overview.sizes);
-  if (branch.size <= smallTree) return readSubtree(branch, signal);
+  if (branch.size <= maxWhole) return readSubtree(branch, signal);
   branch.omitted = overview.omitted;
   branch.children = overview.names.map((name, i) => ({ name, size: overview.sizes[i], out: 0, usage: {} }));
   for (const { class: cls, used, capacity } of overview.classes) {

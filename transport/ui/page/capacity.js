@@ -1,7 +1,8 @@
 // How full is it, and what is where: all trees as a map, then down to one provider.
 
-import { h, address, amount, link, natural, number, percent, plural, sum, table, taken, update } from './dom.js';
-import { ask, ignore, Refresher } from './api.js';
+import { h, address, amount, link, natural, number, percent, plural, providerLink, sum, table, taken, update } from './dom.js';
+import { ask, ignore } from './api.js';
+import { Refresher } from './refresh.js';
 import { among, best, waysOf } from './groups.js';
 import { TreeMap } from './treemap.js';
 import { causeOf } from './outage.js';
@@ -79,9 +80,9 @@ export async function draw(place, parameters, signal) {
     update(head,
       within ? h('p', { class: 'crumbs' }, h('a', { href: to({ in: '' }) }, at || 'all'), ' / ', only) : null,
       h('h1', {}, only || (at ? `Below ${at}` : 'Capacity'), ' ', h('small', {}, plural(total(overview.sizes, places) + (within ? 0 : (overview.places || []).length), 'provider'))),
-      gone ? h('p', { class: 'hint' }, `There is no group ${gone}, or not any more. This is everything.`) : null,
+      gone ? h('p', { class: 'hint' }, `There is no group ${gone}. Showing all providers.`) : null,
       classes.length ? null : h('p', {}, 'Nothing here has an inventory yet.'),
-      wanted && cls !== wanted && cls ? h('p', { class: 'hint' }, `Nothing here has ${wanted} any more, or ever had. This is ${cls}.`) : null,
+      wanted && cls !== wanted && cls ? h('p', { class: 'hint' }, `No provider here has ${wanted}. Showing ${cls} instead.`) : null,
       h('nav', { class: 'classes', 'aria-label': 'Resource classes' }, classes.map((c) => h('a', { href: to({ class: c.class }), 'aria-current': c === chosen ? 'true' : null },
         h('strong', {}, c.class), h('meter', { min: 0, max: Math.max(c.all, 1), high: 0.9 * Math.max(c.all, 1), value: c.taken, 'aria-hidden': 'true' }),
         h('span', {}, `${percent(c.taken, c.all)} of ${amount(c.class, c.all)} taken`)))),
@@ -89,13 +90,13 @@ export async function draw(place, parameters, signal) {
         choice.map((w) => h('option', { value: w.id, selected: w === way }, `by ${w.by}: ${w.examples.join(', ')}${w.count > 2 ? ', …' : ''} (${number(w.count)})`)),
         h('option', { value: 'none', selected: !way }, 'none'))) : null);
     const zoom = (group) => (way.by === 'place' ? address('capacity', { at: group.name, class: wanted }) : to({ in: `${way.id}:${group.name}`, by: '' }));
-    map.draw(groups, chosen, ({ group, item, cell }) => { location.hash = item ? address('capacity', { at: cell?.device || item.name, class: wanted }) : zoom(group); });
+    map.draw(groups, chosen, ({ group, item, cell }) => { location.hash = item ? address('trees', { at: cell?.device || item.name }) : zoom(group); });
     const none = cls ? items.filter((i) => !i.all) : [];
     update(missing, none.length && none.length < items.length ? h('p', { class: 'hint' }, `Not on the map, as ${none.length > 1 ? 'they have' : 'it has'} no ${cls}: `,
-      none.length > 5 ? plural(none.length, 'provider') : none.map((i, n) => [n ? ', ' : '', h('a', { href: address('capacity', { at: i.name }) }, i.name)])) : null);
+      none.length > 5 ? plural(none.length, 'provider') : none.map((i, n) => [n ? ', ' : '', providerLink(i.name)])) : null);
     update(lists, groups.length > 1 ? listOf(groups.filter((g) => g.name), way.by === 'aggregate' ? 'Aggregate' : 'Group', cls, zoom) : null,
-      listOf(items, 'Provider', cls, (i) => address('capacity', { at: i.name, class: wanted }), known),
-      overview.omitted ? h('p', { class: 'hint' }, `${plural(overview.omitted, 'more provider')} are not shown.`) : null);
+      listOf(items, 'Provider', cls, (i) => address('trees', { at: i.name }), known),
+      overview.omitted ? h('p', { class: 'hint' }, `Not shown: ${plural(overview.omitted, 'more provider')}.`) : null);
   }
 
   // listOf has what a map can't: order, words, and a way for the keyboard.
@@ -105,12 +106,12 @@ export async function draw(place, parameters, signal) {
     const groups = what !== 'Provider';
     return h('section', {},
       h('div', { class: 'tools' }, h('h2', {}, `${what}s, ${full ? 'the fullest' : 'the most free'} first`), h('a', { id: 'order-' + what, href: to({ order: full ? '' : 'full' }) }, full ? 'Most free first' : 'Fullest first')),
-      table([what, ...(cls ? ['Usage', '>Free', '>Of'] : []), ...(groups ? ['>Providers'] : []), ...(known ? ['Held by'] : [])], sorted.map((i) => [
+      table([what, ...(cls ? ['Usage', '>Free', '>Capacity'] : []), ...(groups ? ['>Providers'] : []), ...(known ? ['Held by'] : [])], sorted.map((i) => [
         [h('a', { href: toOne(i) }, i.name), i.out ? h('small', {}, ' ', causeOf(i.out, i.name)) : ''],
         ...(cls ? [i.all ? taken(cls, i.used, i.all) : 'has none', i.all ? amount(cls, i.free) : '', i.all ? amount(cls, i.all) : ''] : []),
         ...(groups ? [i.providers] : []), ...(known ? [i.holders ? holders(i.holders) : ''] : []),
       ])),
-      all.length > listed ? h('p', { class: 'hint' }, `${listed} of ${number(all.length)}`) : null);
+      all.length > listed ? h('p', { class: 'hint' }, `Showing ${listed} of ${number(all.length)}.`) : null);
   }
 }
 
@@ -162,13 +163,13 @@ function groupsOf(items, way) {
 
 // legendOf says what boxes and their colours mean: of hosts, or of their devices.
 const legendOf = (devices) => (devices
-  ? ['Each small box is one device, with the name of who holds it.', h('i', { class: 'full-0' }), ' free ', h('i', { class: 'full-6' }), ' taken']
-  : ['A box is as large as what it has. Its colour tells how full it is.', 'empty ', Array.from({ length: 10 }, (_, i) => h('i', { class: 'full-' + i })), ' full']);
+  ? ['Each small box is one device, labelled with its holder.', h('i', { class: 'full-0' }), ' free ', h('i', { class: 'full-6' }), ' taken']
+  : ['The size of a box shows its capacity, and the colour shows how full it is.', 'empty ', Array.from({ length: 10 }, (_, i) => h('i', { class: 'full-' + i })), ' full']);
 
 // mapOf makes the map, which stays while what it shows changes.
 function mapOf(signal) {
   let chosen, choose, legend = '', few = true;
-  const canvas = h('canvas', { role: 'img', 'aria-label': 'Map of all providers; the lists below say the same' });
+  const canvas = h('canvas', { role: 'img', 'aria-label': 'Map of all providers; the lists below have the same data' });
   const tip = h('output', { class: 'tip' }), scale = h('span', { class: 'scale', 'aria-hidden': 'true' });
   const shown = h('section', { class: 'map', hidden: true },
     h('div', { class: 'tools' }, tip, scale),

@@ -1,17 +1,19 @@
 // What changes now, and what was.
 
-import { h, ago, amount, link, number, plural, table, update } from './dom.js';
-import { ask, follow, ignore, keepCheckingNode, pause } from './api.js';
+import { h, ago, amount, link, number, plural, providerLink, table, update } from './dom.js';
+import { ask, follow, ignore, pause } from './api.js';
+import { keep, keepCheckingNode } from './refresh.js';
 import { command } from './command.js';
 
 const kept = 200; // changes on the page; older ones go
 const providers = 8; // in one line
 const before = 50; // so many that were are shown before the first that comes
 const together = 200; // milliseconds: changes in quick succession are drawn at once
+const historyMillis = 30_000; // rarely, because the node reads its audit log each time
 
 export async function draw(place, parameters, signal) {
   const target = parameters.get('target');
-  if (target) return past(place, target, signal).then(() => keepCheckingNode(signal));
+  if (target) return Promise.all([keep(() => past(place, target, signal), signal, { interval: historyMillis }), keepCheckingNode(signal)]);
   // A restarted node may be unable to resume a watch.
   for (let resume = true; !signal.aborted; resume = false) await live(place, resume, signal).catch(ignore(410));
 }
@@ -23,10 +25,10 @@ async function past(place, target, signal) {
     records = records.concat(answer.records);
   } while (answer.next && !records.length);
   const { next, node, known_since: since } = answer;
-  place.append(
-    h('h1', {}, 'What happened', h('small', {}, ' to ', h('code', {}, target.replace(/^project:/, '')))),
-    told(records, 'Nothing is known of it.'),
-    h('p', { class: 'hint' }, `From the audit of ${node}`, since ? [', which begins ', ago(since)] : '', '. ',
+  update(place,
+    h('h1', {}, 'History', h('small', {}, ' of ', h('code', {}, target.replace(/^project:/, '')))),
+    told(records, 'No changes are recorded.'),
+    h('p', { class: 'hint' }, `From the audit log of ${node}`, since ? [', which began ', ago(since)] : '', '. ',
       next ? ['Older changes: ', h('code', {}, command('treenode history', target))] : ''),
     h('p', {}, link('changes', {}, 'All changes as they happen')));
 }
@@ -35,11 +37,11 @@ async function live(place, resume, signal) {
   let missing = '';
   let records = await ask('audit', { query: { limit: before }, signal }).then((a) => a.records, (error) => {
     if (error.status !== 403 && error.status !== 404) throw error;
-    missing = error.status === 403 ? 'Earlier ones are not for you to see.' : 'This node has no audit that would tell of earlier ones.';
+    missing = error.status === 403 ? 'Your role may not read earlier changes.' : 'This node keeps no audit log of earlier changes.';
     return [];
   });
-  const show = () => update(place, h('h1', {}, 'Changes'), h('p', { class: 'hint', role: 'status' }, `New ones appear on top as they happen. ${missing}`),
-    told(records, 'None so far.'));
+  const show = () => update(place, h('h1', {}, 'Changes'), h('p', { class: 'hint', role: 'status' }, `New changes appear at the top as they happen. ${missing}`),
+    told(records, 'No changes yet.'));
   show();
   let drawn = true;
   for await (const event of follow({ after: resume ? records[0]?.index : '' }, signal)) {
@@ -83,8 +85,8 @@ function claimsOf(changes, over) {
     if (v.kind === 'consumer' && v.field === 'project') projects.set(v.consumer, v.after ?? v.before);
   }
   for (const v of over ? changes : []) {
-    if (v.field === 'lease_seconds') why.set(v.consumer, `: silent for ${v.before} s`);
-    if (v.field === 'until') why.set(v.consumer, ': its time was over');
+    if (v.field === 'lease_seconds') why.set(v.consumer, `: its lease was not renewed for ${v.before} s`);
+    if (v.field === 'until') why.set(v.consumer, ': its time limit was reached');
   }
   const claims = Map.groupBy(changes.filter((v) => v.kind === 'allocation'), (v) => `${v.consumer} ${v.provider}`);
   const alike = Map.groupBy(claims.values(), (all) => [all[0].consumer, ...all.map((v) => `${v.class} ${v.before} ${v.after}`)].join());
@@ -93,8 +95,8 @@ function claimsOf(changes, over) {
     const takes = all.every((v) => v.before === undefined), gives = all.every((v) => v.after === undefined);
     const what = all.map((v) => `${v.class} ${takes || gives ? amount(v.class, Number(v.after ?? v.before)) : `${v.before ?? 0} → ${v.after ?? 0}`}`).join(', ');
     return h('div', {}, link('projects', { consumer }, names.get(consumer) || consumer), projects.has(consumer) ? ` of ${projects.get(consumer)}` : '',
-      takes ? ' takes ' : gives ? ' gives back ' : ' changes ', h('b', {}, what), takes || gives ? ' of ' : ' on ', same.length > 1 ? 'each of ' : '',
-      shown.map((name, i) => [i ? ', ' : '', link('capacity', { at: name }, name)]), same.length > shown.length ? ` and ${number(same.length - shown.length)} more` : '', why.get(consumer) || '');
+      takes ? ' takes ' : gives ? ' releases ' : ' changes ', h('b', {}, what), takes || gives ? ' of ' : ' on ', same.length > 1 ? 'each of ' : '',
+      shown.map((name, i) => [i ? ', ' : '', providerLink(name)]), same.length > shown.length ? ` and ${number(same.length - shown.length)} more` : '', why.get(consumer) || '');
   });
 }
 
@@ -105,10 +107,10 @@ function othersOf(changes) {
     const named = { provider: 'provider', class_name: 'resource class', trait_name: 'trait' }[v.kind];
     const name = v.after ?? v.before;
     if (named && (v.field || 'name') === 'name' && !(v.before && v.after)) {
-      return h('div', {}, v.after ? `new ${named} ` : `${named} `, h('b', {}, v.kind === 'provider' && v.after ? link('capacity', { at: name }, name) : name), v.after ? '' : ' is removed');
+      return h('div', {}, v.after ? `new ${named} ` : `${named} `, h('b', {}, v.kind === 'provider' && v.after ? providerLink(name) : name), v.after ? '' : ' is removed');
     }
     if (v.kind === 'cordon') {
-      return h('div', {}, link('capacity', { at: v.name || v.provider }, v.name || v.provider), v.after ? [' is out of service: ', h('b', {}, v.after)] : ' is back in service');
+      return h('div', {}, providerLink(v.name || v.provider), v.after ? [' is out of service: ', h('b', {}, v.after)] : ' is back in service');
     }
     const of = [v.name || v.provider || v.consumer, v.class, v.field].filter(Boolean).join(' ');
     const change = v.before === undefined ? `+ ${v.after ?? ''}` : v.after === undefined ? `− ${v.before}` : `${v.before} → ${v.after}`;

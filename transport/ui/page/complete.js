@@ -66,14 +66,14 @@ export function complete(field, { words, several = false, eager = false, otherwi
     if (!found.length && text) return nothing(text);
     if (!found.length || (found.length === 1 && found[0].name === text && !found[0].after)) return close();
     list.replaceChildren(...found.map((word, i) => h('li', { id: `${id}-${i}`, role: 'option', onclick: () => take(i) }, ...emphasised(word.name, text), word.hint ? h('small', {}, word.hint) : '')),
-      ...(all.length > most ? [h('li', { class: 'hint', role: 'presentation' }, `${number(all.length - most)} more: go on typing`)] : []));
+      ...(all.length > most ? [h('li', { class: 'hint', role: 'presentation' }, `${number(all.length - most)} more: keep typing`)] : []));
     list.hidden = false;
     field.setAttribute('aria-expanded', 'true');
     mark(eager && text && found[0].name !== text ? 0 : -1);
   };
 
   const nothing = (text) => {
-    list.replaceChildren(h('li', { class: 'hint', role: 'presentation' }, 'Nothing has ', h('b', {}, text), ` in its name${otherwise}`));
+    list.replaceChildren(h('li', { class: 'hint', role: 'presentation' }, 'No name contains ', h('b', {}, text), otherwise));
     list.hidden = false;
     mark(-1);
   };

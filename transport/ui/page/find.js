@@ -1,7 +1,8 @@
 // Where does it fit, and if nowhere, why not.
 
-import { h, address, amounts, link, number, plural, table, update } from './dom.js';
-import { ask, every, ignore, keep, keepCheckingNode } from './api.js';
+import { h, address, amounts, link, number, plural, providerLink, table, update } from './dom.js';
+import { ask, ignore } from './api.js';
+import { keep, keepCheckingNode } from './refresh.js';
 import { command, commands } from './command.js';
 import { complete, matching, providers } from './complete.js';
 import { why } from './why.js';
@@ -32,10 +33,11 @@ export async function draw(place, parameters, signal) {
       update(answer, h('div', { class: 'trouble', role: 'alert' }, unmarked
         ? [h('p', {}, 'No provider is marked as a rack. To mark one, such as rack-1:'), commands('treenode trait create CUSTOM_RACK', 'treenode trait add rack-1 CUSTOM_RACK')]
         : h('p', {}, error.message)));
-      return {};
+      return { interval: again }; // an unknown name may be created later
     }
   }, signal);
-  await Promise.all([asked, every(again, async () => update(others, flavors(await names.flavors(), parameters), await unmet(signal)), signal)]);
+  const showOthers = async () => update(others, flavors(await names.flavors(), parameters), await unmet(signal));
+  await Promise.all([asked, keep(showOthers, signal, { interval: again })]);
 }
 
 // vocabulary has the names that the form knows. Each kind is asked for once, when it is needed.
@@ -57,7 +59,7 @@ function vocabulary(signal) {
 function flavors(all, parameters) {
   if (!all.length) return '';
   return h('section', {}, h('h2', {}, 'How many more fit', ' ', h('small', {}, 'of each flavor, if nothing else is claimed')),
-    table(['Flavor', '>Fit', '>In trees', 'Ends first'], all.map((f) => [
+    table(['Flavor', '>Fit', '>In trees', 'Runs out first'], all.map((f) => [
       link('find', { ...Object.fromEntries(parameters), resources: f.flavor }, f.flavor), f.problem ? '–' : (f.exact ? '' : 'at least ') + number(f.times), f.problem ? '' : f.trees, f.problem || f.ends || '',
     ])));
 }
@@ -86,7 +88,7 @@ function formOf(parameters, names) {
   field('aggregates', 'In aggregates', names.aggregates, { placeholder: 'any' }),
   field('below', 'Below', providers, { placeholder: 'any provider' }),
   choice('in_one', 'On one', [['', machine], ['rack', 'rack'], ['tree', 'tree']]),
-  choice('prefer', 'First', [['', 'any'], ['pack', 'the fullest'], ['spread', 'the emptiest']]),
+  choice('prefer', 'Prefer', [['', 'any'], ['pack', 'the fullest'], ['spread', 'the emptiest']]),
   h('button', {}, 'Find'));
 }
 
@@ -105,7 +107,7 @@ function questionOf(parameters, flavors) {
   const traits = split(parameters.get('traits')), aggregates = split(parameters.get('aggregates'));
   const positive = (all) => all.filter((t) => !t.startsWith('!')), negative = (all) => all.filter((t) => t.startsWith('!')).map((t) => t.slice(1));
   const more = { traits: positive(traits), forbidden: negative(traits), aggregates: positive(aggregates), not_aggregates: negative(aggregates) };
-  if (question?.query && aggregates.length) throw unclear(`${flavor} is a query of its own, which takes no aggregates beside it.`);
+  if (question?.query && aggregates.length) throw unclear(`${flavor} is a Placement query, and cannot be combined with aggregates.`);
   const query = question?.query && [question.query, ...traits.map((t) => `required=${encodeURIComponent(t)}`)].join('&');
   const base = question?.groups?.find((g) => !g.name) || { resources };
   const group = { ...base, ...Object.fromEntries(Object.entries(more).map(([key, all]) => [key, [...(base[key] || []), ...all]])) };
@@ -139,7 +141,7 @@ export function unitsOf(cls, text) {
   const power = ' kmgtp'.indexOf((letter || ' ').toLowerCase());
   const n = Number(digits) * (letter ? (binary ? 1024 : 1000) ** power / unit : 1);
   if (digits === undefined || !(n > 0) || (letter && unit === 1) || (!letter && !Number.isInteger(n))) {
-    throw unclear(`"${text}" is no amount of ${cls}: write ${cls}=2${unit > 1 ? ' or, with a unit, 4GiB' : ''}.`);
+    throw unclear(`"${text}" is not an amount of ${cls}: write ${cls}=2${unit > 1 ? ' or, with a unit, 4GiB' : ''}.`);
   }
   return Math.ceil(n);
 }
@@ -149,14 +151,14 @@ async function answerTo(question, signal) {
   const { index, candidates } = found, place = question.in_one || 'tree';
   if (!candidates.length) return { index, parts: why(await ask('explain', { body: question, signal }), place) };
   const { fittings: [fit] } = await ask('fit', { body: { questions: [{ ...question, limit: undefined, prefer: undefined }] }, signal });
-  const ends = fit.ends ? `, then ${fit.ends} ends` : '';
+  const ends = fit.ends ? `, then ${fit.ends} runs out` : '';
   const parts = [
     h('h2', {}, `It fits ${fit.exact ? '' : 'at least '}${plural(fit.times, 'time')}`, ' ', h('small', {}, `on ${plural(fit.trees, place)}${ends}`)),
-    table(['', 'Provider', 'Takes', 'Of free'], candidates.flatMap((c, i) => alike(c.allocations).map((all, j) => [
-      j ? '' : String(i + 1), all.map((a, n) => [n ? ', ' : '', link('capacity', { at: a.name }, a.name)]),
+    table(['', 'Provider', 'Takes', 'Free now'], candidates.flatMap((c, i) => alike(c.allocations).map((all, j) => [
+      j ? '' : String(i + 1), all.map((a, n) => [n ? ', ' : '', providerLink(a.name)]),
       amounts(all[0].resources) + (all.length > 1 ? ' each' : '') + (all[0].gpu ? `, ${all[0].gpu}` : ''), amounts(all[0].free) + (all.length > 1 ? ' each' : ''),
     ]))),
-    found.complete ? '' : h('p', { class: 'hint' }, `The first ${shown}; there are more.`),
+    found.complete ? '' : h('p', { class: 'hint' }, `Only the first ${shown} results are shown.`),
     h('p', {}, 'To claim the first:'),
     commands(command('treenode claim new', ...candidates[0].allocations.map((a) => a.name + ':' + Object.entries(a.resources).map(([cls, n]) => `${cls}=${n}`).join(',')))),
     remarks(candidates[0]),
@@ -171,9 +173,9 @@ const alike = (allocations) => [...Map.groupBy(allocations, (a) => JSON.stringif
 // devices whose trait was asked for.
 function remarks({ apart, untaken = [] }) {
   return [
-    apart ? h('div', {}, h('p', {}, 'No machine is marked in ', link('capacity', { at: apart.in }, apart.in), `, so this may be on ${apart.branches.length}. To mark them:`),
+    apart ? h('div', {}, h('p', {}, 'No machine is marked in ', providerLink(apart.in), `, so this result may span ${apart.branches.length} machines. To mark them:`),
       commands(...apart.branches.map((name) => command('treenode trait add', name, 'COMPUTE_NODE')))) : '',
-    untaken.map((u) => h('p', {}, link('capacity', { at: u.provider }, u.provider), ` has ${u.traits}, but nothing of it is taken: add ${u.class}=1 if you need it.`)),
+    untaken.map((u) => h('p', {}, providerLink(u.provider), ` has ${u.traits}, but this result takes nothing from it: add ${u.class}=1 if you need it.`)),
   ];
 }
 
@@ -181,7 +183,7 @@ function remarks({ apart, untaken = [] }) {
 async function unmet(signal) {
   const { questions } = await ask('unmet', { signal }).catch(ignore(403, { questions: [] }));
   if (!questions.length) return '';
-  return h('section', {}, h('h2', {}, 'Asked in vain', ' ', h('small', {}, 'by Placement clients of this node')),
+  return h('section', {}, h('h2', {}, 'Requests that found nothing', ' ', h('small', {}, 'from Placement clients of this node')),
     questions.slice(0, shown).map((q) => h('details', {},
       h('summary', {}, new Date(q.at).toLocaleString(), ' ', h('code', {}, q.query)),
       h('p', { class: 'hint' }, q.global_request || q.request),

@@ -1,7 +1,8 @@
 // Jobs that wait, run or have ended, in one table: the content of "treenode jobs".
 
 import { h, address, ago, amount, clusterNow, duration, link, number, plural, sum, table, update } from './dom.js';
-import { ask, every } from './api.js';
+import { ask } from './api.js';
+import { keep } from './refresh.js';
 import { command } from './command.js';
 import { foldByPerson } from './fold.js';
 
@@ -25,7 +26,7 @@ export async function draw(place, parameters, signal) {
   if (!periods.some(([days]) => days === chosen.days)) chosen.days = '';
   // A command is selected when it gets the focus, so that a keyboard can copy it too.
   place.addEventListener('focusin', ({ target }) => { if (target.matches('.copy')) getSelection().selectAllChildren(target); });
-  await every(refreshMillis, async () => {
+  await keep(async () => {
     const caller = await ask('whoami', { signal });
     const anonymous = !caller.user || caller.method === 'noauth2', seesAll = anonymous || caller.roles.includes('admin');
     const mine = !chosen.user && !anonymous && (!seesAll || Boolean(chosen.mine));
@@ -61,7 +62,7 @@ export async function draw(place, parameters, signal) {
     found.omitted > 0 && h('p', { class: 'hint' }, `Not shown: ${plural(found.omitted, 'older job')}. Choose a state, or use `, h('code', {}, 'treenode jobs'), '.'));
     // The security policy forbids the attribute "style", but not this.
     for (const part of place.querySelectorAll('.progress span')) part.style.flexGrow = part.dataset.count;
-  }, signal);
+  }, signal, { interval: refreshMillis });
 }
 
 const needsUpgrade = (error) => h('p', { class: 'trouble' }, `There are no records yet: ${error.message}. Upgrade all nodes. Until then, `,

@@ -10,7 +10,10 @@ const pageSize = 100, maxBars = 3, maxIndent = 10, longName = 24;
 // Longer lists stay in order of creation, because comparing names is slow.
 const maxSortedByName = 5000;
 const maxCounted = 16; // larger capacities get a percentage
-const markMillis = 2000, typingMillis = 700;
+const markMillis = 2000;
+// The state of a row that the page has opened, not the user. Each costs a request in every refresh.
+const auto = 'auto', maxAutoOpened = 4;
+const minFilled = 0.6; // of the screen
 const mainClasses = ['PGPU', 'VGPU', 'VCPU', 'PCPU', 'MEMORY_MB', 'DISK_GB'];
 
 export class Outline {
@@ -19,35 +22,81 @@ export class Outline {
   fullest = ''; // the class to sort by, if any
   classes = []; // the main ones first
   #rows = new Map(); // by key, from top to bottom
-  #limits = new Map(); // how many children a parent shows
+  usage = {}; // the sums over all rows
   #focused = '';
-  #typed = { text: '', at: 0 };
+  #filter; // { text, ancestors, open }, while only matching providers and their ancestors are shown
 
   // addressOf returns the address that chooses a provider. refresh must cause a call of load. open maps names to
-  // whether their rows are open.
-  constructor(addressOf, refresh, open = new Map()) {
-    Object.assign(this, { addressOf, refresh, open });
+  // whether their rows are open, and limits to how many children they show.
+  constructor(addressOf, refresh, open = new Map(), limits = new Map()) {
+    Object.assign(this, { addressOf, refresh, open, limits });
   }
 
-  // load reads the open branches below a provider, and returns the log index to watch from.
-  async load(name, signal) {
-    const top = { name };
+  // load reads the open branches below a provider, and returns the log index to watch from. With matches, it reads the
+  // paths to those providers instead. Otherwise it opens further rows until there are about screenRows.
+  async load(name, signal, { matches, screenRows = 0 } = {}) {
+    const top = { name }, filter = matches && this.#filterFor(matches), open = filter?.open || this.open;
     const index = await readChildren(top, 0, signal);
     const descend = async (branch, before, depth) => {
-      if (!branch.children) await readChildren(branch, depth, signal).catch(ignore(404)); // it was just removed
+      if (!branch.children) await readChildren(branch, depth, signal, open.get(branch.name) === auto).catch(ignore(404)); // it was just removed
       branch.children ??= [];
       this.#followRenames(before?.children || [], branch.children);
-      for (const child of top.size <= smallTree ? branch.children : []) {
-        if (child.size > 1 && !this.open.has(child.name)) this.open.set(child.name, true);
+      for (const child of top.size <= smallTree && !filter ? branch.children : []) {
+        if (child.size > 1 && !open.has(child.name)) open.set(child.name, true);
       }
-      await Promise.all(branch.children.filter((c) => this.#isOpen(c)).map((c) => descend(c, this.#rows.get(c.name)?.branch, depth + 1)));
+      await Promise.all(branch.children.filter((c) => isOpen(c, open)).map((c) => descend(c, this.#rows.get(c.name)?.branch, depth + 1)));
     };
     await descend(top, this.top, 0);
+    if (!filter) await this.#fill(top, screenRows, signal);
     signal.throwIfAborted();
     this.top = top;
-    const usage = sumUsage(top.children.map((c) => c.usage));
-    this.classes = [...new Set([...mainClasses.filter((cls) => usage[cls]), ...Object.keys(usage).sort()])];
+    this.#filter = filter;
+    this.usage = sumUsage(top.children.map((c) => c.usage));
+    this.classes = [...new Set([...mainClasses.filter((cls) => this.usage[cls]), ...Object.keys(this.usage).sort()])];
     return index;
+  }
+
+  // filterFor opens the ancestors of the matches. What the user opens or closes lasts until the text changes.
+  #filterFor({ text, ancestors }) {
+    const byUser = text === this.#filter?.text ? [...this.#filter.open].filter(([, state]) => state !== auto) : [];
+    return { text, ancestors, open: new Map([...[...ancestors].map((name) => [name, auto]), ...byUser]) };
+  }
+
+  // fill opens the rows nearest to the roots. It stops for good when the user closes a row, which is to make room.
+  async #fill(top, screenRows, signal) {
+    while (![...this.open.values()].includes(false)) {
+      const branches = this.#byLevel(top, screenRows);
+      // A row with many children pushes its siblings off the screen. That is worth it only on a mostly empty screen.
+      const fits = (b) => branches.length < minFilled * screenRows || branches.length + b.size - 1 <= screenRows;
+      const next = branches.find((b) => b.size > 1 && !this.open.has(b.name) && fits(b));
+      const opened = branches.filter((b) => this.open.get(b.name) === auto);
+      if (!next || opened.length >= maxAutoOpened) return;
+      if (!next.children) await readChildren(next, 0, signal, true).catch(ignore(404));
+      this.open.set(next.name, auto);
+    }
+  }
+
+  // byLevel lists the branches that are not below a closed one, level by level. It stops when it has at least count.
+  #byLevel(top, count) {
+    const branches = [...sorted(top.children, this.fullest)];
+    for (let i = 0; i < branches.length && branches.length < count; i++) {
+      if (isOpen(branches[i], this.open)) branches.push(...sorted(branches[i].children || [], this.fullest).slice(0, count));
+    }
+    return branches;
+  }
+
+  // autoOpened returns the visible branches that the page has opened.
+  autoOpened() {
+    return [...this.#rows.values()].filter((row) => this.#open.get(row.key) === auto).map((row) => row.branch);
+  }
+
+  get #open() { return this.#filter?.open || this.open; }
+
+  // childrenOf applies the filter. A match that the user opens shows all its children.
+  #childrenOf(parent) {
+    const children = parent.children || [], filter = this.#filter;
+    if (!filter || (parent !== this.top && !filter.ancestors.has(parent.name))) return children;
+    return children.filter(({ name }) => filter.ancestors.has(name) || name.toLowerCase().includes(filter.text));
   }
 
   // An overview has no UUIDs, so a new name in the position of a vanished one counts as a rename.
@@ -61,12 +110,12 @@ export class Outline {
     });
   }
 
-  #isOpen(branch) { return branch.size > 1 && this.open.get(branch.name) === true; }
+  #isOpen(branch) { return isOpen(branch, this.#open); }
 
   // addRows lists what is visible below a branch.
   #addRows(rows, parent, level) {
-    const children = sorted(parent.children || [], this.fullest);
-    const limit = this.#limits.get(parent.name) || pageSize;
+    const children = sorted(this.#childrenOf(parent), this.fullest);
+    const limit = this.limits.get(parent.name) || pageSize;
     // The user's rows stay visible beyond the limit.
     const isVisible = (b, i) => i < limit || this.#isOpen(b) || b.name === this.chosen || b.name === this.#focused;
     const hidden = children.length - children.filter(isVisible).length;
@@ -75,7 +124,7 @@ export class Outline {
       if (moreKey) rows.set(moreKey, { key: moreKey, parent, level, limit, hidden, next: branch.name });
       // After a move between two reads, both parents list the provider.
       if (!isVisible(branch, i) || rows.has(branch.name)) return;
-      rows.set(branch.name, { key: branch.name, parent, level, branch, position: i + 1 });
+      rows.set(branch.name, { key: branch.name, parent, level, branch, position: i + 1, siblings: children.length });
       if (this.#isOpen(branch)) this.#addRows(rows, branch, level + 1);
     });
   }
@@ -106,7 +155,7 @@ export class Outline {
   }
 
   #render(row, columns) {
-    const { key, branch, parent, level, hidden } = row;
+    const { key, branch, level, hidden } = row;
     const common = {
       role: 'treeitem', 'aria-level': level, tabindex: key === this.#focused ? 0 : -1,
       onfocus: () => this.#setTabStop(key), onclick: (event) => this.#click(row, event),
@@ -114,7 +163,7 @@ export class Outline {
     if (!branch) return h('div', { ...common, class: 'more' }, `Show ${Math.min(hidden, pageSize)} more`, hidden > pageSize && ` of ${number(hidden)}`);
     const open = this.#isOpen(branch);
     const element = h('div', {
-      ...common, 'aria-posinset': row.position, 'aria-setsize': parent.children.length, 'aria-selected': String(key === this.chosen),
+      ...common, 'aria-posinset': row.position, 'aria-setsize': row.siblings, 'aria-selected': String(key === this.chosen),
       'aria-expanded': branch.size > 1 && String(open), 'aria-busy': open && !branch.children && 'true',
     },
     h('span', { class: 'toggle' }),
@@ -142,8 +191,8 @@ export class Outline {
   }
 
   #setOpen(branch, open) {
-    if (branch.size === 1 || this.#isOpen(branch) === open) return;
-    this.open.set(branch.name, open);
+    if (branch.size === 1 || this.#open.get(branch.name) === open) return;
+    this.#open.set(branch.name, open);
     this.draw();
     if (open) this.refresh();
   }
@@ -154,7 +203,7 @@ export class Outline {
       location.hash = this.addressOf(key);
       return;
     }
-    this.#limits.set(parent.name, limit + pageSize);
+    this.limits.set(parent.name, limit + pageSize);
     this.#focused = next;
     this.draw();
   }
@@ -188,21 +237,13 @@ export class Outline {
         if (open) this.#setOpen(row.branch, false);
         else go(this.#rows.get(row.parent.name));
         break;
-      default:
-        if (event.key.length > 1 || event.key === '/') return;
-        go(this.#typeAhead(event, rows, at));
+      default: return;
     }
     event.preventDefault();
   }
-
-  // typeAhead returns the next row whose name begins with the letters just typed.
-  #typeAhead({ key, timeStamp }, rows, at) {
-    const continues = timeStamp - this.#typed.at < typingMillis;
-    const text = (continues ? this.#typed.text : '') + key.toLowerCase();
-    this.#typed = { text, at: timeStamp };
-    return [...rows.slice(continues ? at : at + 1), ...rows].find((row) => row.key.toLowerCase().startsWith(text));
-  }
 }
+
+const isOpen = (branch, open) => branch.size > 1 && Boolean(open.get(branch.name));
 
 // Browsers lose their scroll anchor when rows move. saveScroll returns a function that follows the visible row
 // that moved least.
@@ -225,8 +266,10 @@ function sorted(branches, cls) {
 
 // hasChanged reports whether the store has changed or added a row. A row that the user has uncovered is not new.
 function hasChanged(row, before) {
-  const state = ({ parent, branch: b }) => JSON.stringify([parent.name, b.size, b.out, b.usage, b.generation]);
-  if (before.has(row.key)) return state(row) !== state(before.get(row.key));
+  const state = ({ parent, branch: b }) => JSON.stringify([parent.name, b.size, b.out, Object.entries(b.usage).sort()]);
+  const old = before.get(row.key);
+  // A row from an overview has no generation.
+  if (old) return state(row) !== state(old) || row.branch.generation > old.branch.generation;
   const parent = row.level === 1 ? before.values().next().value?.parent : before.get(row.parent.name)?.branch;
   return parent?.size === 1 || parent?.children?.every((b) => b.name !== row.key);
 }
@@ -249,9 +292,13 @@ function bars(usage, columns) {
   const others = columns.slice(maxBars).filter((cls) => usage[cls]);
   return columns.slice(0, maxBars).map((column) => {
     const cls = usage[column] ? column : others.shift();
-    if (!cls) return h('span');
-    const { used, capacity } = usage[cls], total = ` of ${amount(cls, capacity)}`;
-    const share = capacity <= maxCounted ? [used, total] : [percent(used, capacity), h('span', { class: 'total' }, total)];
-    return h('span', {}, h('small', { title: cls }, cls.replace(/^CUSTOM_|_[MG]B$/g, '')), h('span', {}, share), bar(cls, used, capacity));
+    return cls ? usageBar(cls, usage[cls]) : h('span');
   });
+}
+
+// usageBar shows how much of a class is taken, as a figure and a bar.
+export function usageBar(cls, { used, capacity }) {
+  const total = ` of ${amount(cls, capacity)}`;
+  const share = capacity <= maxCounted ? [used, total] : [percent(used, capacity), h('span', { class: 'total' }, total)];
+  return h('span', {}, h('small', { title: cls }, cls.replace(/^CUSTOM_|_[MG]B$/g, '')), h('span', {}, share, ' taken'), bar(cls, used, capacity));
 }

@@ -1,7 +1,8 @@
 // Who has it: projects with what they hold, then the claims of one.
 
-import { h, address, ago, amount, amounts, ends, labelOf, link, number, personOf, plural, table, update } from './dom.js';
-import { ask, ignore, keep, Refused } from './api.js';
+import { h, address, ago, amount, amounts, ends, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
+import { ask, ignore, Refused } from './api.js';
+import { keep } from './refresh.js';
 
 const page = 200;
 // A table has no more columns for classes than that; the rest is told in words.
@@ -25,8 +26,8 @@ async function all(place, order, signal) {
     usages.length ? table([{ title: 'Project' }, { title: '>Consumers', to: address('projects'), sorted: !order },
       ...classes.map((c) => ({ title: '>' + c, to: address('projects', { order: c }), sorted: c === order }))], sorted.map((u) => [
       link('projects', { project: u.project }, u.project), u.consumers, ...classes.map((c) => share(c, u.resources[c] || 0, limits.get(u.project)?.[c])),
-    ])) : h('p', {}, 'Nobody holds anything yet.'),
-    complete ? '' : h('p', { class: 'hint' }, `The first ${number(usages.length)}.`));
+    ])) : h('p', {}, 'There are no claims.'),
+    complete ? '' : h('p', { class: 'hint' }, `Only the first ${number(usages.length)} projects are shown.`));
   return { index };
 }
 
@@ -40,7 +41,7 @@ async function limitsOf(project, signal) {
 }
 
 // share is what a project holds of a class, with its limit if it has one.
-const share = (cls, held, limit) => (limit === undefined ? (held ? amount(cls, held) : '') : `${amount(cls, held)} of ${amount(cls, limit)}`);
+const share = (cls, held, limit) => (limit === undefined ? (held ? amount(cls, held) : '') : `${amount(cls, held)} (limit ${amount(cls, limit)})`);
 
 // commonest are the classes that most have some of, in order of their names.
 function commonest(all) {
@@ -59,10 +60,10 @@ async function of(place, project, after, signal) {
     h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', project),
     h('h1', {}, project, ' ', held ? h('small', {}, plural(held.consumers, 'consumer')) : ''),
     held ? h('p', {}, 'It holds ', h('strong', {}, amounts(held.resources)), '.') : h('p', {}, 'It holds nothing.'),
-    most.length ? h('p', {}, 'Of what is limited it holds ', h('strong', {}, most.join(', ')), '.') : '',
+    most.length ? h('p', {}, 'Classes with a limit: ', h('strong', {}, most.join(', ')), '.') : '',
     consumers.length ? holdings(consumers) : '',
     next ? h('p', {}, link('projects', { project, after: next }, `The next ${page}`)) : '',
-    h('p', {}, link('changes', { target: 'project:' + project }, 'What happened to it')));
+    h('p', {}, link('changes', { target: 'project:' + project }, 'History')));
   return { index, about: { project } };
 }
 
@@ -74,7 +75,7 @@ export function holdings(consumers, projects = false) {
     return sum;
   });
   const classes = commonest(sums), ending = consumers.some((c) => c.until || c.lease_seconds);
-  return table(['Consumer', ...classes.map((c) => '>' + c), ...(projects ? ['Project'] : []), 'User', 'Type', 'Since', ...(ending ? ['Ends'] : [])], consumers.map((c, i) => [
+  return table(['Consumer', ...classes.map((c) => '>' + c), ...(projects ? ['Project'] : []), 'User', 'Type', 'Claimed', ...(ending ? ['Ends'] : [])], consumers.map((c, i) => [
     link('projects', { consumer: c.uuid }, labelOf(c, c.uuid) || c.uuid), ...classes.map((cls) => (sums[i][cls] ? amount(cls, sums[i][cls]) : '')),
     ...(projects ? [link('projects', { project: c.project }, c.project)] : []), personOf(c), c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
   ]));
@@ -84,7 +85,7 @@ export function holdings(consumers, projects = false) {
 export function consumerOf(name, signal) {
   return ask('consumers/' + encodeURIComponent(name), { signal }).catch((error) => {
     if (error.status !== 400 && error.status !== 404) throw error;
-    throw new Refused(404, { message: `No consumer is called ${name}, or not any more.` });
+    throw new Refused(404, { message: `There is no consumer named ${name}.` });
   });
 }
 
@@ -95,7 +96,7 @@ async function one(place, name, signal) {
     h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', labelOf(c, c.uuid) || c.uuid),
     h('h1', {}, c.name || 'Consumer', ' ', h('small', {}, h('code', {}, c.uuid))),
     h('p', {}, `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
-    table(['Provider', 'Holds'], c.allocations.map((a, i) => [link('capacity', { at: names[i] }, names[i]), amounts(a.resources)])),
-    h('p', {}, link('changes', { target: c.uuid }, 'What happened to it')));
+    table(['Provider', 'Holds'], c.allocations.map((a, i) => [providerLink(names[i]), amounts(a.resources)])),
+    h('p', {}, link('changes', { target: c.uuid }, 'History')));
   return { index, about: { consumer: c.uuid } };
 }

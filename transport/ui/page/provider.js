@@ -27,7 +27,7 @@ export async function describe(ref, addressOf, signal) {
     h('h1', {}, h('bdi', {}, p.name), ' ', h('small', {}, `generation ${p.generation}`)),
     h('p', { class: 'hint' }, h('code', {}, p.uuid)),
     p.out_of_service ? service(p) : null,
-    inventories(totals([p])) || inventories(totals(below), 'With all below it'),
+    inventories(totals([p])) || inventories(totals(below), 'Including all providers below it'),
     list('Traits', p.traits),
     list('Aggregates', p.aggregates.map((a) => p.aggregate_names?.[a] || a)),
     list('Devices', Object.entries(p.resources || {}).flatMap(([cls, all]) => all.map((d) => `${cls} ${d.identifier}`))),
@@ -36,20 +36,21 @@ export async function describe(ref, addressOf, signal) {
     held && claimsOn(below, held),
     descendants > maxSummed && h('p', { class: 'hint' }, 'Choose a provider below it to see the claims there.'),
     p.out_of_service ? null : service(p),
-    h('p', {}, link('changes', { target: p.uuid }, 'What happened to it')),
+    h('p', {}, link('changes', { target: p.uuid }, 'History')),
   ];
   return { name: p.name, uuid: p.uuid, path, descendants, overview, index, facts, claims };
 }
 
-// ancestors returns the names above a provider, from the root down.
-async function ancestors(p, signal) {
-  const names = [], listed = new Map();
+// ancestors returns the names above a provider, from the root down. listed caches providers by UUID.
+export async function ancestors(p, signal, listed = new Map()) {
+  const names = [];
   while (p.parent) {
-    if (names.length === deep) {
+    if (names.length === deep && !listed.has(p.parent)) {
       const { providers } = await ask('providers', { query: { in_tree: p.uuid, limit: maxListed }, signal });
       for (const other of providers) listed.set(other.uuid, other);
     }
     p = listed.get(p.parent) || (await findProvider(p.parent, signal)).provider;
+    listed.set(p.uuid, p);
     names.unshift(p.name);
   }
   return names;
@@ -93,7 +94,7 @@ function list(title, all) {
 function claimsOn(of, held) {
   const here = new Set(of.map((p) => p.uuid));
   const consumers = held.consumers.map((c) => ({ ...c, allocations: c.allocations.filter((a) => here.has(a.provider)) }));
-  if (!consumers.length) return of.some((p) => Object.keys(p.inventories).length) ? h('p', {}, 'Nobody holds anything of it.') : null;
+  if (!consumers.length) return of.some((p) => Object.keys(p.inventories).length) ? h('p', {}, 'It has no claims.') : null;
   return h('section', {}, h('h2', {}, 'Who holds it ', h('small', {}, held.next ? `the first ${plural(maxHolders, 'consumer')}` : plural(consumers.length, 'consumer'))),
     holdings(consumers, true));
 }
@@ -102,4 +103,4 @@ export const emptyStore = () => h('section', {},
   h('h1', {}, 'Nothing here yet'),
   h('p', {}, 'This store has no providers. To add the first:'),
   h('pre', {}, 'treenode provider create host-1\ntreenode inventory set host-1 VCPU=8 MEMORY_MB=16GiB'),
-  h('p', {}, 'Hosts of OpenStack come by themselves once Nova finds this store as its Placement service.'));
+  h('p', {}, 'OpenStack hosts appear automatically when Nova uses this store as its Placement service.'));

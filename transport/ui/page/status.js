@@ -1,7 +1,8 @@
 // Who has which GPU and which share of a pool, and who waits: the content of "treenode status".
 
-import { h, address, amount, duration, link, number, plural, sum, table, update } from './dom.js';
-import { ask, every, tell } from './api.js';
+import { h, address, amount, duration, link, number, plural, providerLink, sum, table, update } from './dom.js';
+import { ask, tell } from './api.js';
+import { keep } from './refresh.js';
 import { foldByPerson } from './fold.js';
 import { hoursChart } from './hours.js';
 
@@ -22,7 +23,7 @@ export async function draw(place, parameters, signal) {
     onchange: (event) => { location.hash = to({ host: event.target.value.trim() }); },
   });
   let shown = false;
-  await every(refreshMillis, async () => {
+  await keep(async () => {
     const status = await ask('status', { query, signal }).catch((error) => {
       if (!query.host || ![400, 404].includes(error.status)) throw error;
       return { hosts: [], pools: [], queue: { claims: [] }, summary: { hosts: 0, models: [] } }; // no such host
@@ -45,7 +46,7 @@ export async function draw(place, parameters, signal) {
     update(hosts, notes(status, query), status.hosts.map((host) => hostCard(host, status, to)));
     update(waiting, waitingList(status, query, to));
     update(pools, poolList(status));
-  }, signal);
+  }, signal, { interval: refreshMillis });
 }
 
 function heading({ summary }, { user, mine, free, idle }) {
@@ -85,7 +86,7 @@ function hostCard(host, status, to) {
   const reserved = status.queue.claims.filter((c) => c.machine === host.name);
   const free = count(host.gpus.filter((g) => g.state === 'free'));
   return h('section', { class: 'host' },
-    h('div', { class: 'name' }, h('h2', {}, link('capacity', { at: host.name }, host.name)),
+    h('div', { class: 'name' }, h('h2', {}, providerLink(host.name)),
       h('span', { class: free ? 'available' : null }, `${free} of ${count(host.gpus)} free`),
       reserved.map((c) => h('span', { class: 'reserved' }, 'reserved for ', h('bdi', {}, c.user || 'a waiting job')))),
     h('ul', {}, host.gpus.map((g) => tile(g, new Date(status.now), to)), host.omitted && h('li', { class: 'gpu' }, `and ${number(host.omitted)} more`)));
@@ -94,7 +95,7 @@ function hostCard(host, status, to) {
 function tile(g, now, to) {
   const { holder } = g;
   const index = g.index && g.count === 1 ? g.index : `${g.count}× ${g.index || ''}`;
-  const title = h('div', { class: 'device' }, h('a', { href: address('capacity', { at: g.name }), title: g.name }, index), ' ', line('span', null, g.model || ''));
+  const title = h('div', { class: 'device' }, h('a', { href: address('trees', { at: g.name }), title: g.name }, index), ' ', line('span', null, g.model || ''));
   if (g.reservation) {
     return h('li', { class: 'gpu kept' }, title, h('b', {}, 'reserved'), line('div', 'reason', g.reservation.stopping ? 'until its released job has stopped' : `for ${g.reservation.user || 'a waiting job'}${startOf(g.reservation, now)}`));
   }
@@ -215,7 +216,7 @@ function poolList({ pools, omitted_pools: omitted, now }) {
   return [
     h('h2', {}, 'Shared pools'),
     pools.map((p) => h('div', { class: 'pool' },
-      h('div', { class: 'name' }, link('capacity', { at: p.name }, p.name), h('small', {}, p.resource_class),
+      h('div', { class: 'name' }, providerLink(p.name), h('small', {}, p.resource_class),
         h('span', {}, p.reason ? `out of service: ${p.reason}` : `${amount(p.resource_class, Math.max(0, p.capacity - p.used - (p.reserved || 0)))} of ${amount(p.resource_class, p.capacity)} free`,
           p.reserved ? `, ${amount(p.resource_class, p.reserved)} reserved` : '')),
       h('meter', { max: Math.max(p.capacity, 1), value: p.used, 'aria-hidden': 'true' }),

@@ -1,13 +1,14 @@
 // How busy the GPUs were, and how long jobs waited: the content of "treenode usage --report".
 
 import { h, address, clusterNow, duration, number, plural, table, update } from './dom.js';
-import { ask, checkNode, keepCheckingNode } from './api.js';
+import { ask, checkNode, patience } from './api.js';
+import { keep } from './refresh.js';
 import { coverage, hoursText } from './hours.js';
 
 const periods = [['30', '30 days'], ['90', '90 days'], ['365', '1 year']];
 const dayMillis = 86_400_000;
 // A report is reused for this long, because the node reads its audit log for each.
-const keepMillis = 60_000;
+const keepMillis = 300_000;
 // A node sums for one caller at a time, and says after a second that it is busy.
 const maxTries = 10;
 // With more weeks than this, the bars have no room for their values.
@@ -33,14 +34,21 @@ async function load(days, signal) {
 
 export async function draw(place, parameters, signal) {
   const days = periods.some(([n]) => n === parameters.get('days')) ? parameters.get('days') : '90';
-  await checkNode(signal); // the report has no timeout, and would wait for a leader
-  let report;
-  try {
-    report = await load(days, signal);
-  } catch (error) {
-    if (error.code !== 'not_found') throw error;
-    return update(place, h('h1', {}, 'Usage'), h('p', {}, `Not available: ${error.message}.`));
-  }
+  let shown;
+  await keep(async () => {
+    await checkNode(signal); // the report has no timeout, and would wait for a leader
+    try {
+      const report = await load(days, signal);
+      if (report !== shown) show(place, report, days, parameters);
+      shown = report;
+    } catch (error) {
+      if (error.code !== 'not_found') throw error;
+      update(place, h('h1', {}, 'Usage'), h('p', {}, `Not available: ${error.message}.`));
+    }
+  }, signal, { interval: patience });
+}
+
+function show(place, report, days, parameters) {
   const series = report.models.find((m) => m.model === parameters.get('model')) || report.all;
   const all = report.models.length > 1 ? [report.all, ...report.models] : report.models;
   const choice = (title, current, changed) => h('a', { href: address('usage', { days, model: series.model, ...changed }), 'aria-current': current ? 'true' : null }, title);
@@ -57,7 +65,6 @@ export async function draw(place, parameters, signal) {
     h('p', { class: 'hint' }, notes(report)));
   // The security policy forbids the attribute "style", but not this.
   for (const bar of place.querySelectorAll('[data-height]')) bar.style.height = bar.dataset.height + '%';
-  await keepCheckingNode(signal);
 }
 
 // chart draws the shares above the waits, on one axis of time. The darker bar is a part of the lighter one.

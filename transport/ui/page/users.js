@@ -1,17 +1,18 @@
 // The users that the cluster stores. Only administrators may list them.
 
 import { h, ago, table, update } from './dom.js';
-import { ask, every } from './api.js';
+import { ask } from './api.js';
+import { keep } from './refresh.js';
 
 const refreshMillis = 5000;
 
 export async function draw(place, parameters, signal) {
-  await every(refreshMillis, async () => {
+  await keep(async () => {
     const { users } = await ask('users', { signal });
     update(place, h('h1', {}, 'Users'),
       users.length ? table(['Name', 'Roles', 'Covers', 'Added', 'Tokens'], users.map(row)) : h('p', {}, 'The cluster stores no users.'),
       h('p', { class: 'hint' }, h('code', {}, 'treenode user add NAME'), ' adds one. Users of token files, client certificates and Keystone are not listed.'));
-  }, signal);
+  }, signal, { interval: refreshMillis });
 }
 
 const row = (u) => [

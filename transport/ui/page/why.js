@@ -1,23 +1,23 @@
 // Why something does not fit, and what would help.
 
-import { h, ago, amount, link, plural, table } from './dom.js';
+import { h, ago, amount, link, plural, providerLink, table } from './dom.js';
 import { nameOf } from './devices.js';
 import { causeOf } from './outage.js';
 
 // why tells what is in the way. place is what has to have all of it: a machine, a tree or a rack.
 export function why(e, place = 'tree') {
   const places = (n) => plural(n, place);
-  const verdicts = [[e.taken, 'taken'], [e.out_of_service, 'out of service'], [e.never, 'could never do it']].filter(([n]) => n);
+  const verdicts = [[e.taken, 'taken'], [e.out_of_service, 'out of service'], [e.never, 'could never fit it']].filter(([n]) => n);
   const helps = e.conditions.flatMap((c) => [
     c.lower_trees ? `${c.detail} ${amount(c.detail, c.lower)} in place of ${amount(c.detail, c.amount)}: ${places(c.lower_trees)}` : null,
     c.without ? `without "${conditionOf(c)}": ${places(c.without)}` : null,
   ]).filter(Boolean);
   return [
-    h('h2', {}, 'Nothing fits', ' ', h('small', {}, e.trees ? `on any of ${places(e.trees)}${verdicts.length ? ': ' : ''}${verdicts.map(([n, what]) => `${n} ${what}`).join(', ')}` : 'as there is nothing to look at')),
-    e.cut ? h('p', { class: 'hint' }, 'There was too much to look at: the numbers are too low.') : '',
+    h('h2', {}, 'Nothing fits', ' ', h('small', {}, e.trees ? `on any of ${places(e.trees)}${verdicts.length ? ': ' : ''}${verdicts.map(([n, what]) => `${n} ${what}`).join(', ')}` : 'because there are no providers to search')),
+    e.cut ? h('p', { class: 'hint' }, 'The search stopped at its limit, so these counts are too low.') : '',
     e.gpu_models ? h('p', {}, `No GPU matches. There are: ${e.gpu_models.map((m) => `${m.count} × ${m.name || 'unknown model'}`).join(', ')}.`) : '',
-    e.nearest.length ? table(['Nearest', 'In the way', 'Held by'], e.nearest.map((m) => [
-      link('capacity', { at: m.name }, m.name), m.lacks.map((l, i) => [i ? '; ' : '', ...lackOf(l, m, e.conditions[l.condition])]), m.lacks.map((l) => heldOf(l, e.conditions[l.condition])),
+    e.nearest.length ? table(['Nearest', 'Obstacle', 'Held by'], e.nearest.map((m) => [
+      providerLink(m.name), m.lacks.map((l, i) => [i ? '; ' : '', ...lackOf(l, m, e.conditions[l.condition])]), m.lacks.map((l) => heldOf(l, e.conditions[l.condition])),
     ])) : '',
     e.elsewhere ? h('p', {}, `It fits on ${places(e.elsewhere)} elsewhere.`) : '',
     e.apart ? h('p', {}, `It fits in ${plural(e.apart, 'tree')} if it need not be on one ${place}.`) : '',
@@ -38,8 +38,8 @@ function conditions(e, place) {
 
 function conditionOf(c) {
   const words = {
-    class: 'somebody has', traits: 'trait', forbidden_traits: 'without', aggregates: 'in', forbidden_aggregates: 'not in',
-    in_tree: 'in the tree of', root_traits: 'root with', service: 'in service', together: 'all of it at once',
+    class: 'has the class', traits: 'trait', forbidden_traits: 'without', aggregates: 'in', forbidden_aggregates: 'not in',
+    in_tree: 'in the tree of', root_traits: 'root with', service: 'in service', together: 'all conditions together',
     gpu_usable: 'usable GPUs', gpu_model: 'GPU model', gpu_memory: 'GPU memory', gpu_not_mig: 'GPUs other than MIG instances', gpu_one_model: 'GPUs of one model',
   };
   const text = c.kind === 'capacity' ? `${c.detail} ${amount(c.detail, c.amount)}` : `${words[c.kind] || c.kind} ${c.detail || ''}`.trim();
@@ -59,6 +59,6 @@ function lackOf(lack, miss, c) {
 // heldOf tells who has what is missing, and since when.
 function heldOf({ holders = [], more_holders: more }, c) {
   return [...holders.map((o) => h('div', {}, link('projects', { consumer: o.consumer }, nameOf(o)), ` ${c.detail} ${amount(c.detail, o.amount)}`,
-    o.on?.length ? ` on ${o.on.slice(0, 3).join(', ')}${o.on.length > 3 ? ', …' : ''}` : '', o.since ? [', since ', ago(o.since)] : '')),
+    o.on?.length ? ` on ${o.on.slice(0, 3).join(', ')}${o.on.length > 3 ? ', …' : ''}` : '', o.since ? [', claimed ', ago(o.since)] : '')),
   more ? h('div', { class: 'hint' }, `and ${plural(more, 'more consumer')}`) : ''];
 }
