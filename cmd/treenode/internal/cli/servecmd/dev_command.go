@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/transport/ui"
 )
 
 const (
@@ -91,6 +92,8 @@ func (c *devCommand) run(ctx context.Context, cluster *local.Cluster) (err error
 	endpoints := cmdutil.EndpointsVariable + "=" + strings.Join(cluster.Endpoints(), ",")
 	c.Env = append(slices.DeleteFunc(os.Environ(), isClusterSetting), endpoints)
 	render.Linef(c.Stderr, "dev: %s", endpoints)
+	// The first node is usually the first leader, and so the first that --faults kills.
+	render.Linef(c.Stderr, "dev: web page at http://%s%s", cluster.Nodes[len(cluster.Nodes)-1].API, ui.Path)
 	if stored, err := login.Load(); err == nil {
 		render.Linef(c.Stderr, "dev: warning: login.NewClient would still use your stored login (%s); login.Connect uses this cluster", stored)
 	}
