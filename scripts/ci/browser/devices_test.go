@@ -73,10 +73,10 @@ func TestDevices(t *testing.T) {
 	b.do(chromedp.Evaluate[chromedp.Void](`written.clear()`), chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.writes("out of service", "1 of 4 free")
 	b.do(chromedp.Click(`//a[text()="node-1"]`))
-	b.sees("With all below it", "50% taken", "held by train-7")
+	b.sees("Including all providers below it", "50% taken", "held by train-7")
 
 	b.do(chromedp.SendKeys(chromedp.CSS(`#go-name`), "nowhere"))
-	b.sees("Nothing has nowhere in its name")
+	b.sees("No name contains nowhere")
 
 	b.do(chromedp.Navigate(url + "/ui/#/find?resources=PGPU%3D2"))
 	b.sees("Nothing fits", "on any of 3 machines")

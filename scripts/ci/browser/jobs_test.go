@@ -183,7 +183,7 @@ func TestJobsWithoutLeader(t *testing.T) {
 	}
 	t.Cleanup(func() { signalOthers(syscall.SIGCONT) })
 	signalOthers(syscall.SIGSTOP)
-	b.sees("no leader is known", "53990001")
+	b.sees("knows no leader", "53990001")
 	b.do(chromedp.Click(`//nav/a[text()="Failures"]`), chromedp.WaitVisible(`//nav/a[text()="Failures"][@aria-current]`))
 	b.sees("an old trouble")
 	signalOthers(syscall.SIGCONT)

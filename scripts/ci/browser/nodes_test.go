@@ -63,6 +63,13 @@ func program(t *testing.T) string {
 // start runs a program until the test ends, and returns what it prints and its process.
 func start(t *testing.T, binary string, args ...string) (*bufio.Scanner, int) {
 	t.Helper()
+	lines, pid, _ := startStoppable(t, binary, args...)
+	return lines, pid
+}
+
+// startStoppable is like start, and also returns a function that ends the program early.
+func startStoppable(t *testing.T, binary string, args ...string) (*bufio.Scanner, int, func()) {
+	t.Helper()
 	cmd := exec.Command(binary, args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
@@ -72,7 +79,7 @@ func start(t *testing.T, binary string, args ...string) (*bufio.Scanner, int) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	stop := sync.OnceFunc(func() {
 		if err := cmd.Process.Signal(os.Interrupt); err != nil {
 			t.Error(err)
 		}
@@ -83,7 +90,8 @@ func start(t *testing.T, binary string, args ...string) (*bufio.Scanner, int) {
 			t.Errorf("treenode %s: %v", args[0], err)
 		}
 	})
-	return bufio.NewScanner(out), cmd.Process.Pid
+	t.Cleanup(stop)
+	return bufio.NewScanner(out), cmd.Process.Pid, stop
 }
 
 // node is one of a cluster.

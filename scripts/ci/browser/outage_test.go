@@ -50,7 +50,7 @@ func TestViewsWithoutLeader(t *testing.T) {
 	}
 	browser := open(t)
 	browser.do(chromedp.Navigate("about:blank"))
-	tabs := map[string]tab{}
+	windows := map[string]tab{}
 	for view, content := range contents {
 		// A context has its own window and connections.
 		ctx, cancel := chromedp.NewContext(browser.ctx, chromedp.WithNewBrowserContext())
@@ -59,26 +59,26 @@ func TestViewsWithoutLeader(t *testing.T) {
 		b.do(chromedp.Navigate(nodes[0].url + "/ui/#/" + view))
 		b.sees(content)
 		b.run(`window.blamed = ''; addEventListener('node', ({ detail }) => { if (['lost', 'down'].includes(detail.how)) blamed = JSON.stringify(detail); })`)
-		tabs[view] = b
+		windows[view] = b
 	}
 
 	const state = `location.hash + ' ' + (document.getElementById('node').dataset.how || 'current') + blamed`
 	t.Cleanup(func() { signalAll(t, nodes[1:], syscall.SIGCONT) })
 	signalAll(t, nodes[1:], syscall.SIGSTOP)
-	for view, b := range tabs {
+	for view, b := range windows {
 		b.becomes(state, "#/"+view+" old")
-		b.sees("it may be old", contents[view])
+		b.sees("may be out of date", contents[view])
 	}
-	tabs["trees"].choose("host")
-	tabs["trees"].screenshot("trees-outage")
-	tabs["trees"].run(`history.back()`)
+	windows["trees"].choose("host")
+	windows["trees"].screenshot("trees-outage")
+	windows["trees"].run(`history.back()`)
 
 	signalAll(t, nodes[1:], syscall.SIGCONT)
-	for view, b := range tabs {
+	for view, b := range windows {
 		b.becomes(state, "#/"+view+" current")
 	}
 	sh.run(t, "provider", "create", "after-the-outage")
-	tabs["trees"].sees("after-the-outage")
+	windows["trees"].sees("after-the-outage")
 }
 
 // A node that no longer has the changes to resume from rejects the watch. The view starts another.
@@ -88,7 +88,7 @@ func TestChangesAfterRejectedWatch(t *testing.T) {
 	b := l.visit(l.admin, "#/changes?target=first")
 	b.sees("new provider first")
 	b.run(`beforeRequest = (url) => url.searchParams.has('after') && url.searchParams.set('after', 'another-cluster:1');
-		addEventListener('node', () => { window.watching ||= requests.at(-1).path === '/v1/watch'; });
+		addEventListener('node', () => { window.watching ||= requests.some((r) => r.path === '/v1/watch'); });
 		location.hash = '#/changes'`)
 	b.becomes(`String(window.watching)`, "true")
 	l.populate(object{"name": "second"})

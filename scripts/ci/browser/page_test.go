@@ -133,7 +133,7 @@ func TestPage(t *testing.T) {
 	b.do(chromedp.Click(`//a[text()="host-1"]`))
 	b.sees("Who holds it", "1 consumer")
 	b.do(chromedp.Navigate(follower + "/ui/#/capacity?class=CUSTOM_GONE"))
-	b.sees("Nothing here has CUSTOM_GONE any more")
+	b.sees("No provider here has CUSTOM_GONE")
 	b.do(chromedp.Navigate(follower + "/ui/#/capacity?in=aggregate:closed"))
 	b.sees("There is no group closed", "rack-1")
 	b.keyboard()
@@ -146,14 +146,14 @@ func TestPage(t *testing.T) {
 	b.do(chromedp.SetValue(chromedp.CSS(`input[name=resources]`), "PGPU=5"), chromedp.Click(chromedp.CSS(`.question button`)))
 	b.sees("Nothing fits", "PGPU 4 in place of 5: 1 machine")
 	b.do(chromedp.SetValue(chromedp.CSS(`input[name=resources]`), "PGPU=some"), chromedp.Click(chromedp.CSS(`.question button`)))
-	b.sees(`"some" is no amount of PGPU`)
+	b.sees(`"some" is not an amount of PGPU`)
 	b.do(chromedp.Navigate(follower + "/ui/#/find?gpus=2&gpu_memory=40GB"))
 	b.sees("It fits 4 times", "A100 40GB", "treenode claim new host-4-gpu-0")
 	b.do(chromedp.SetValue(chromedp.CSS(`input[name=model]`), "b200"), chromedp.Click(chromedp.CSS(`.question button`)))
 	b.sees("Nothing fits", "There are: 8 × H100 80GB, 4 × A100 40GB")
 
 	b.do(chromedp.Click(`//nav/a[text()="Changes"]`))
-	b.sees("New ones appear on top", "new provider")
+	b.sees("New changes appear", "new provider")
 	sh.run(t, "claim", "new", "--name", "before-the-fall", "--project", "painters", "host-2-gpu-0:PGPU=1")
 	b.sees("before-the-fall of painters takes PGPU 1 of host-2-gpu-0")
 	nodes[0].kill(t)
@@ -167,9 +167,9 @@ func TestPage(t *testing.T) {
 	b.do(chromedp.Click(`//a[text()="painters"]`))
 	b.sees("before-the-fall", "after-the-fall", "It holds PGPU 2")
 	b.do(chromedp.Click(`//nav/a[text()="Cluster"]`))
-	b.sees("All 3 members are well") // the killed node is started again
+	b.sees("All 3 members are healthy") // the killed node is started again
 	nodes[1].kill(t)
-	b.sees("this node does not answer", "Other nodes: ")
+	b.sees("This node does not respond", "Other nodes: ")
 	b.do(chromedp.WaitNotVisible(chromedp.CSS(`#node`)))
 }
 
@@ -184,7 +184,7 @@ func (b tab) keyboard() {
 	b.sees("host-4-gpu-0")
 	b.becomes(`document.activeElement.id`, "view")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#go-name`), "nobody\r"))
-	b.becomes(`document.getElementById('go-name').validationMessage`, "No provider or consumer is called nobody.")
+	b.becomes(`document.getElementById('go-name').validationMessage`, "There is no provider or consumer named nobody.")
 	b.do(chromedp.Evaluate[chromedp.Void](`document.getElementById('go-name').value = ''`), chromedp.SendKeys(chromedp.CSS(`#go-name`), "train-7\r"))
 	b.sees("TRAINING of user ann")
 }
@@ -265,9 +265,9 @@ func TestLogin(t *testing.T) {
 	b.do(chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.sees("Nothing here yet")
 	b.do(chromedp.Evaluate[chromedp.Void](`sessionStorage.setItem('treenode-token', 'ended')`), chromedp.Click(`//nav/a[text()="Projects"]`))
-	b.sees("The token is not valid, or not any more")
+	b.sees("The token is not valid")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), token+"\r"))
-	b.sees("Nobody holds anything yet")
+	b.sees("There are no claims")
 	location, err := chromedp.Run(b.ctx, chromedp.Location())
 	if err != nil || strings.Contains(location, token) {
 		t.Errorf("the token is in the address %s: %v", location, err)

@@ -25,6 +25,8 @@ type object = map[string]any
 type lab struct {
 	t                *testing.T
 	url, admin, user string
+	// stop ends the node, and start starts it again with its data.
+	start, stop func()
 }
 
 func newLab(t *testing.T, flags ...string) lab {
@@ -39,8 +41,13 @@ func newLab(t *testing.T, flags ...string) lab {
 		"serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
 		"--audit-dir", t.TempDir(), "--auth", "tokens", "--auth-tokens-file", tokens, "--log-level", "error",
 	}
-	start(t, sh.binary, append(args, flags...)...)
-	waitFor(t, l.url+"/readyz")
+	var stop func()
+	l.start = func() {
+		_, _, stop = startStoppable(t, sh.binary, append(args, flags...)...)
+		waitFor(t, l.url+"/readyz")
+	}
+	l.stop = func() { stop() }
+	l.start()
 	return l
 }
 
@@ -222,6 +229,6 @@ func TestStatusAsUser(t *testing.T) {
 	b.sees("60 GPUs on 20 hosts")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#host`), "gpu-?\r"))
 	b.sees("16 GPUs on 5 hosts")
-	b.do(chromedp.Click(`//nav/a[text()="Cluster"]`))
-	b.sees("The rest needs an administrator")
+	b.run(`location.hash = '#/cluster'`)
+	b.sees("Everything else needs an administrator")
 }

@@ -155,7 +155,7 @@ func TestTreesOfSmallStore(t *testing.T) {
 	l.prints("aggregate add host farm")
 	l.prints("claim new host:VCPU=8 disk:DISK_GB=100 --name web")
 	b.becomes(outline, "rack -host --disk")
-	b.rowReads("disk", "disk held by web DISK 20% of 500 GiB")
+	b.rowReads("disk", "disk held by web DISK 20% of 500 GiB taken")
 	b.choose("host")
 	b.sees("generation 4", "COMPUTE_NODE", "farm", "Who holds it")
 	b.becomes(`location.hash`, "#/trees?at=host")
@@ -170,7 +170,7 @@ func TestTreesOfSmallStore(t *testing.T) {
 		{kb.ArrowRight, "host", "rack -host --disk"},
 		{kb.ArrowRight, "disk", "rack -host --disk"},
 		{kb.Home, "rack", "rack -host --disk"},
-		{"d", "disk", "rack -host --disk"},
+		{kb.End, "disk", "rack -host --disk"},
 	} {
 		b.do(chromedp.KeyEvent(step.key))
 		b.becomes(focusedRow, step.focused)
@@ -206,7 +206,7 @@ func TestTreesWithUnusualNames(t *testing.T) {
 	}
 	b.becomes(`String(document.images.length)`, "0")
 	l.prints("provider remove __proto__")
-	b.sees("No provider is called __proto__")
+	b.sees("There is no provider named __proto__")
 	b.becomes(focusedRow, names[3])
 	b.do(chromedp.SendKeys(chromedp.CSS(`#go-name`), "..\r"))
 	b.becomes(panelTitle, "..")
@@ -224,8 +224,8 @@ func TestTreesWithoutRightToReadClaims(t *testing.T) {
 	l.prints("claim new host:VCPU=2 --name private")
 	b := l.visit(l.user, "#/trees?at=host")
 	b.becomes(panelTitle, "host")
-	b.rowReads("host", "host VCPU 2 of 8")
-	if got := b.text(); strings.Contains(got, "private") || strings.Contains(got, "Nobody holds") {
+	b.rowReads("host", "host VCPU 2 of 8 taken")
+	if got := b.text(); strings.Contains(got, "private") || strings.Contains(got, "no claims") {
 		t.Errorf("got the page %q, want no statement about claims", got)
 	}
 }
@@ -236,16 +236,22 @@ func TestTreesOfCloud(t *testing.T) {
 	l.addCloud()
 	l.prints("cordon host-142 --reason repair")
 	b := l.visit(l.user, "#/trees")
+	// Rows open from the roots down, until the screen is about full. Each costs one overview.
+	b.becomes(rowCount, "12")
+	b.becomes(`[...new Set(requests.map((r) => r.path))].filter((path) => path.includes('below')).join()`, "/v1/overview?below=east,/v1/overview?below=west")
+	b.becomes(`document.querySelector('.totals').innerText.replace(/\s+/g, ' ')`, "PGPU 21% of 400 taken VCPU 32% of 12,800 taken MEMORY 16% of 50 TiB taken")
+	b.toggle("east")
+	b.toggle("west")
 	b.becomes(outline, "east west")
-	b.rowReads("west", "west 305 below 3 out of service PGPU 24% of 200 VCPU 36% of 6,400 MEMORY 18% of 25 TiB")
-	b.becomes(`requests.map((r) => r.path).filter((path) => path.includes('below')).join()`, "")
+	b.rowReads("west", "west 305 below 3 out of service PGPU 24% of 200 taken VCPU 36% of 6,400 taken MEMORY 18% of 25 TiB taken")
+	b.becomes(`String(document.querySelectorAll('.outline meter:not([aria-hidden=true])').length)`, "0")
 	b.choose("west")
 	b.do(chromedp.SetValue(chromedp.CSS(`select`), "PGPU"))
 	b.becomes(outline, "west -rack-8 -rack-9 -rack-6 -rack-10 -rack-7 east")
 	b.choose("rack-8")
 	b.sees("19 consumers")
 	b.choose("host-141")
-	b.rowReads("host-141-gpu-0", "host-141-gpu-0 held by ann: train PGPU 1 of 1")
+	b.rowReads("host-141-gpu-0", "host-141-gpu-0 held by ann: train PGPU 1 of 1 taken")
 	b.becomes(markedRows, "")
 	b.fitsPhone("trees-cloud")
 
@@ -262,6 +268,44 @@ func TestTreesOfCloud(t *testing.T) {
 	b.do(chromedp.Reload())
 	b.becomes(panelTitle, "host-77-gpu-1")
 	b.inView("host-77-gpu-1")
+}
+
+func TestTreesFilter(t *testing.T) {
+	l := newLab(t)
+	l.addCloud()
+	b := l.visit(l.user, "#/trees")
+	b.becomes(rowCount, "12")
+	b.do(chromedp.KeyEvent("77-GPU-1"))
+	b.becomes(outline, "east -rack-4 --host-77 ---host-77-gpu-1 west -rack-9 --host-177 ---host-177-gpu-1")
+	b.becomes(`location.hash`, "#/trees?like=77-GPU-1")
+	l.prints("provider move host-177 --parent rack-1")
+	b.becomes(outline, "east -rack-1 --host-177 ---host-177-gpu-1 -rack-4 --host-77 ---host-77-gpu-1")
+	b.do(chromedp.KeyEvent("<b>"))
+	b.sees(`No provider's name contains "77-gpu-1<b>"`)
+	b.do(chromedp.KeyEvent(kb.Escape))
+	b.becomes(rowCount, "12")
+	b.do(chromedp.KeyEvent("gpu"))
+	b.sees("More providers may match")
+
+	// A match that the user opens shows all its children.
+	b.run(`location.hash = '#/trees?like=rack-10'`)
+	b.becomes(outline, "west -rack-10")
+	b.toggle("rack-10")
+	b.becomes(rowCount, "22")
+}
+
+func TestBackRestoresScrollPosition(t *testing.T) {
+	l := newLab(t)
+	l.addCloud()
+	b := l.visit(l.user, "#/trees?at=host-21")
+	b.becomes(panelTitle, "host-21")
+	for _, next := range []struct{ address, text string }{{"#/projects", "Consumers"}, {"#/trees?at=host-200", "west / rack-10"}} {
+		b.run(`scrollTo(0, 300); location.hash = '` + next.address + `'`)
+		b.sees(next.text)
+		b.run(`scrollTo(0, 0); history.back()`)
+		b.becomes(panelTitle, "host-21")
+		b.becomes(`String(scrollY)`, "300")
+	}
 }
 
 func TestTreesFollowChanges(t *testing.T) {
@@ -334,7 +378,7 @@ func TestTreesLimitRefreshes(t *testing.T) {
 	b.becomes(`refreshes().slice(1).map((r, i) => r.at - refreshes()[i].at).filter((gap) => gap < 1000).join()`, "")
 
 	const setHidden = `Object.defineProperty(document, 'hidden', { value: %t, configurable: true }); document.dispatchEvent(new Event('visibilitychange'))`
-	b.becomes(`requests.at(-1).path.split('?')[0]`, "/v1/watch")
+	b.becomes(`requests.findLast((r) => /overview|watch/.test(r.path)).path.split('?')[0]`, "/v1/watch")
 	b.run(`requests.length = 0;` + fmt.Sprintf(setHidden, true))
 	l.populate(object{"name": "host-4"})
 	// Every request, watch and pause has a timer, so a page without timers is at rest.
@@ -358,15 +402,16 @@ func TestTreesOfLargeStore(t *testing.T) {
 			}
 			l.populate(providers...)
 			b := l.visit(l.user, "#/projects")
-			b.sees("Nobody holds anything")
+			b.sees("There are no claims")
+			b.do(chromedp.WaitNotVisible(chromedp.CSS(`[data-needs=cluster]`)))
 			for _, view := range []string{"capacity", "trees"} {
 				start := time.Now()
 				b.run(`requests.length = 0; location.hash = '#/` + view + `'`)
 				b.do(chromedp.WaitVisible(chromedp.CSS("." + view + " h1")))
 				t.Logf("%s appeared after %v", view, time.Since(start))
 			}
-			// Like Capacity, the view needs only one overview. The page's frame reads the cluster after a slow response.
-			b.becomes(`[...new Set(requests.map((r) => r.path.split('?')[0]))].filter((path) => !/watch|cluster/.test(path)).join()`, "/v1/overview")
+			// Like Capacity, the view needs only overviews. The other requests are the header's.
+			b.becomes(`[...new Set(requests.map((r) => r.path.split('?')[0]))].filter((path) => !/watch|cluster|whoami/.test(path)).join()`, "/v1/overview")
 			b.becomes(rowCount, fmt.Sprint(c.firstRows))
 
 			b.run(`location.hash = '#/trees?at=p99999'`)
@@ -387,7 +432,7 @@ func TestTreesOfLongChain(t *testing.T) {
 	}
 	l.populate(chain...)
 	b := l.visit(l.user, "#/trees?at=p1000")
-	b.rowReads("p1000", "p1000 level 1,000 VCPU 0 of 1")
+	b.rowReads("p1000", "p1000 level 1,000 VCPU 0 of 1 taken")
 	b.inView("p1000")
 	b.becomes(`String(requests.length / refreshes().length < 30)`, "true")
 	start := time.Now()

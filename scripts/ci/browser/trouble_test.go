@@ -27,9 +27,9 @@ func TestNodeThatIsDown(t *testing.T) {
 	url, _ := serve(t, dir)
 	b := open(t, "Failed to load resource: ")
 	b.do(chromedp.Navigate(url + "/ui/"))
-	b.sees("this node does not serve", "damage.json is damaged")
+	b.sees("This node is unavailable", "damage.json is damaged")
 	b.do(chromedp.Click(`//a[text()="What to do"]`))
-	b.sees("is down: it can't tell how the others are", "this may be the only copy")
+	b.sees("is down, and cannot check the other members", "this may be the only copy")
 }
 
 // A hung node keeps its connections open, and must not be shown as healthy.
@@ -43,7 +43,7 @@ func TestNodeThatHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGCONT) })
-	b.sees("this node does not answer")
+	b.sees("This node does not respond")
 	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
