@@ -58,9 +58,12 @@ func NewServe() *cobra.Command {
 			"If the node fails, it restarts within the process; \"treenode cluster status\"\n" +
 			"shows the cause.\n\n" +
 			"SIGTERM and SIGINT transfer leadership, finish open requests, and exit with 0.\n" +
-			"SIGHUP reloads encryption keys and policies. GOGC and GOMEMLIMIT override the\n" +
-			"garbage collector's headroom, which by default is three times the live data, up\n" +
-			"to 160 MiB, or 60% of the live data if that is more.",
+			"SIGHUP reloads encryption keys and policies.\n\n" +
+			"The node follows the memory limit of its machine or cgroup, also if that\n" +
+			"changes. If a container can't see its limit, set GOMEMLIMIT to 90% of it.\n" +
+			"GOGC and GOMEMLIMIT override the garbage collector's headroom, but can't raise\n" +
+			"the limit. By default, the headroom is three times the live data, up to\n" +
+			"160 MiB, or 60% of the live data if that is more.",
 		Example: "  treenode serve --data-dir /var/lib/treenode\n\n" +
 			"  # on each of three machines, with its own node id and address:\n" +
 			"  treenode serve --node-id n1 --data-dir /var/lib/treenode --insecure-listen \\\n" +
