@@ -198,8 +198,9 @@ func TestKubernetesFoundingNeedsAllPods(t *testing.T) {
 	if got, want := env["TREENODE_BOOTSTRAP_EXPECT"], fmt.Sprint(set.Spec.Replicas); got != want {
 		t.Errorf("got TREENODE_BOOTSTRAP_EXPECT %q, want %q", got, want)
 	}
-	if got, want := strings.Split(env["TREENODE_JOIN"], ","), set.Spec.ServiceName+".$(NAMESPACE).svc:8779"; !slices.Contains(got, want) {
-		t.Errorf("got TREENODE_JOIN %q, want it to include %q", got, want)
+	// With more addresses than pods, a restored cluster would admit a further pod without a join token.
+	if got, want := env["TREENODE_JOIN"], set.Spec.ServiceName+".$(NAMESPACE).svc:8779"; got != want {
+		t.Errorf("got TREENODE_JOIN %q, want %q", got, want)
 	}
 	text, err := os.ReadFile("../../../../scripts/package/kubernetes/kustomization.yaml")
 	if err != nil {
