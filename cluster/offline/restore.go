@@ -24,8 +24,8 @@ const (
 	// changes to one provider or consumer.
 	RaiseLeast     = 1_000_000
 	RaisePerSecond = 1000
-	// RaiseIndexFactor is how many times further indexes and revisions are raised,
-	// since they count the changes to all objects.
+	// RaiseIndexFactor is how many times further RaiseBy raises indexes and revisions,
+	// since they count the changes to all objects. DefaultRaise takes them from the clock.
 	RaiseIndexFactor = 100
 )
 
