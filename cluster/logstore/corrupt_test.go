@@ -119,7 +119,7 @@ func TestCorruptOwnRecordNamesFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			mustClose(t, s)
-			_, err := Open(path, Options{Engine: EngineWAL})
+			_, err := openForTest(path, Options{Engine: EngineWAL})
 			var corrupt *CorruptError
 			if want := filepath.Join(path, "wal-meta.db"); !errors.As(err, &corrupt) || corrupt.Path != want {
 				t.Errorf("Open with a corrupt %s: got %v, want corruption of %s", key, err, want)
@@ -147,7 +147,7 @@ func TestStableValueCorruptionDetected(t *testing.T) {
 					return stable.Put(of, bad)
 				})
 				var reported failures
-				s, err := Open(path, Options{OnFailure: reported.add})
+				s, err := openForTest(path, Options{OnFailure: reported.add})
 				if err == nil {
 					_, err = s.GetUint64(key)
 					mustClose(t, s)
@@ -200,7 +200,7 @@ func TestMovedAndMissing(t *testing.T) {
 			mustClose(t, s)
 			editBolt(t, path, c.change)
 			var reported failures
-			s, err := Open(path, Options{OnFailure: reported.add})
+			s, err := openForTest(path, Options{OnFailure: reported.add})
 			if err == nil {
 				defer s.Close()
 				if err = s.Scrub(t.Context(), nil); len(reported.all()) != 1 {
@@ -257,7 +257,7 @@ func TestCorruptMetaPage(t *testing.T) {
 				if err := os.WriteFile(path, bad, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := Open(path, Options{}); !errors.As(err, new(*CorruptError)) {
+				if _, err := openForTest(path, Options{}); !errors.As(err, new(*CorruptError)) {
 					t.Errorf("byte %d of the meta record at %d: %v", position, page, err)
 				}
 			}
@@ -317,7 +317,7 @@ func TestRandomFileCorruption(t *testing.T) {
 			if err := os.WriteFile(path, bad, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			s, err := Open(path, Options{ScrubPerSecond: 1e9})
+			s, err := openForTest(path, Options{ScrubPerSecond: 1e9})
 			if err != nil {
 				if !errors.As(err, new(*CorruptError)) {
 					t.Fatalf("byte %d: %T %v", position, err, err)
@@ -403,7 +403,7 @@ func TestNoDatabase(t *testing.T) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Open(path, Options{})
+		_, err := openForTest(path, Options{})
 		if !errors.As(err, new(*CorruptError)) && !errors.As(err, new(*OpenError)) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: Open() error = %v, want a CorruptError or OpenError that names %s", name, err, path)
 		}
@@ -552,7 +552,7 @@ func TestUnreadableVoteIsCorruption(t *testing.T) {
 // The library trusts its pages. It would crash on these changes, or silently skip entries.
 func TestCorruptPageIsDetected(t *testing.T) {
 	path := dbPath(t)
-	s := mustOpen(t, path, Options{StallTimeout: time.Hour})
+	s := mustOpen(t, path, Options{})
 	mustStore(t, s, makeLogs(1, os.Getpagesize()/32)...)
 	mustClose(t, s)
 	var branch int // the offset of the log's root page

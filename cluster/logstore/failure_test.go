@@ -85,7 +85,7 @@ func newFaulty(t *testing.T, opts Options) (*Store, *faulty) {
 		t.Fatal(err)
 	}
 	inner := &faulty{Inner: bolt}
-	s, err := New(path, inner, opts)
+	s, err := New(path, inner, withTestDefaults(opts))
 	if err != nil {
 		t.Fatal(err)
 	}

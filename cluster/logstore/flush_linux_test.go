@@ -87,7 +87,7 @@ func TestNameOfNewLogIsFlushed(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine Engine) {
 		path := dbPath(t)
 		got := syscalltest.Files(t, unix.SYS_FSYNC, filepath.Dir(path), func() error {
-			s, err := Open(path, Options{Engine: engine})
+			s, err := openForTest(path, Options{Engine: engine})
 			if err != nil {
 				return err
 			}

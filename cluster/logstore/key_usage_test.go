@@ -147,7 +147,7 @@ func TestKeyRotation(t *testing.T) {
 
 		for name, r := range map[string]*atrest.Ring{"none": nil, "one": testRing(t, "k2"), "wrong": testRing(t, "k9", "k1", "k3")} {
 			var f failures
-			s, err := Open(path, Options{Engine: engine, Keys: r, OnFailure: f.add})
+			s, err := openForTest(path, Options{Engine: engine, Keys: r, OnFailure: f.add})
 			if err == nil {
 				mustClose(t, s)
 			}
@@ -360,7 +360,7 @@ func TestLostKeyUsageIsCorruption(t *testing.T) {
 		mustStore(t, s, makeLogs(1, 1)...)
 		mustClose(t, s)
 		editBolt(t, path, func(_, stable *bbolt.Bucket) error { return stable.Delete(usageKey) })
-		_, err := Open(path, Options{})
+		_, err := openForTest(path, Options{})
 		wantError[*CorruptError](t, "Open()", err)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 // childVar makes this test binary run fullDisk in its working directory.
@@ -53,7 +52,7 @@ func fullDisk(path string) int {
 		return complain(err)
 	}
 	var open *OpenError
-	_, err := Open(path, Options{})
+	_, err := openForTest(path, Options{})
 	if !errors.As(err, &open) || !strings.Contains(err.Error(), path) {
 		return complain(err)
 	}
@@ -63,7 +62,7 @@ func fullDisk(path string) int {
 		return complain(err)
 	}
 	var reported failures
-	s, err := Open(path, Options{StallTimeout: time.Hour, OnFailure: reported.add})
+	s, err := openForTest(path, Options{OnFailure: reported.add})
 	if err != nil {
 		return complain(err)
 	}
@@ -97,7 +96,7 @@ func fullDisk(path string) int {
 		return complain(err)
 	}
 	// Nothing that was acknowledged is lost.
-	s, err = Open(path, Options{ScrubPerSecond: 1e9})
+	s, err = openForTest(path, Options{ScrubPerSecond: 1e9})
 	if err != nil {
 		return complain(err)
 	}
@@ -121,14 +120,14 @@ func TestNoPermission(t *testing.T) {
 		t.Fatal(err)
 	}
 	foreign := filepath.Join(dir, "foreign.db")
-	mustClose(t, mustOpen(t, foreign, Options{StallTimeout: time.Hour}))
+	mustClose(t, mustOpen(t, foreign, Options{}))
 	if os.Getuid() != 0 {
 		if err := errors.Join(os.Chmod(readOnly, 0o555), os.Chmod(foreign, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, path := range []string{filepath.Join(readOnly, "raft.db"), foreign} {
-		err := asNobody(t, func() error { _, err := Open(path, Options{}); return err })
+		err := asNobody(t, func() error { _, err := openForTest(path, Options{}); return err })
 		var open *OpenError
 		if !errors.As(err, &open) || !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), path) {
 			t.Errorf("got %v", err)
@@ -182,7 +181,7 @@ func TestScrubWithoutFileDescriptorsFindsNoCorruption(t *testing.T) {
 func TestCannotOpenSpecialFile(t *testing.T) {
 	path := dbPath(t)
 	must(t, errors.Join(syscall.Mkfifo(path, 0o600), os.Chmod(path, 0o666)))
-	_, err := Open(path, Options{})
+	_, err := openForTest(path, Options{})
 	if got := wantError[*OpenError](t, "Open()", err); got.Path != path {
 		t.Errorf("the error names %s, want %s", got.Path, path)
 	}

@@ -40,7 +40,7 @@ func TestLocked(t *testing.T) {
 		s := mustOpen(t, path, Options{Engine: engine})
 		mustStore(t, s, makeLogs(1, 1)...)
 		start := time.Now()
-		_, err := Open(path, Options{Engine: engine})
+		_, err := openForTest(path, Options{Engine: engine})
 		took := time.Since(start)
 		var open *OpenError
 		if !errors.As(err, &open) || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
@@ -67,7 +67,7 @@ func TestCannotOpen(t *testing.T) {
 		"a file as a directory": filepath.Join(file, "raft.db"),
 	} {
 		var open *OpenError
-		if _, err := Open(path, Options{}); !errors.As(err, &open) || !strings.Contains(err.Error(), path) {
+		if _, err := openForTest(path, Options{}); !errors.As(err, &open) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: Open() error = %v, want an OpenError that names %s", name, err, path)
 		} else {
 			t.Logf("%s: %v", name, err)

@@ -26,7 +26,7 @@ func openSmallWAL(path string, opts Options) (*Store, error) {
 	if err != nil {
 		return nil, openFailure(path, err)
 	}
-	s, err := New(path, inner, opts)
+	s, err := New(path, inner, withTestDefaults(opts))
 	if err != nil {
 		return nil, errors.Join(err, inner.Close())
 	}

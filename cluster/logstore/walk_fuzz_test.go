@@ -6,14 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 )
 
 // FuzzInspect overwrites part of a valid file after its two checksummed meta pages.
 // inspect must return nil or a *CorruptError.
 func FuzzInspect(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "raft.db")
-	s, err := Open(path, Options{StallTimeout: time.Hour})
+	s, err := openForTest(path, Options{})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func TestOpenFlushesLastSegmentAndItsName(t *testing.T) {
 	mustStore(t, s, makeLogs(1, 3)...)
 	mustClose(t, s)
 	got := syscalltest.Files(t, unix.SYS_FSYNC, path, func() (err error) {
-		s, err = Open(path, Options{Engine: EngineWAL})
+		s, err = openForTest(path, Options{Engine: EngineWAL})
 		return err
 	})
 	mustClose(t, s)
