@@ -17,6 +17,7 @@ func TestHandedOffConnectionMustReachWantedNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer conn.abort()
 		conn.idleSince = time.Now()
 		cannotDial := &peerPool{addr: b.Addr(), dialSlots: newSemaphore(0), handoff: make(chan *callConn)}
 		ctx, cancel := context.WithCancel(testContext(t))
