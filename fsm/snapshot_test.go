@@ -11,7 +11,6 @@ import (
 	"testing/iotest"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func wantSameView(t testing.TB, want, have *View) {
@@ -195,7 +194,6 @@ func TestSnapshotOfOldView(t *testing.T) {
 // TestWriteWhileApplying writes captures and reads views while entries are
 // applied. The race detector watches.
 func TestWriteWhileApplying(t *testing.T) {
-	slowtest.Skip(t)
 	j := newTestLog(t, nil)
 	j.seedState()
 	type capture struct {
@@ -249,7 +247,6 @@ func TestWriteWhileApplying(t *testing.T) {
 // TestLargeRecord has a provider with more devices than fit into any one
 // buffer: what grew by many commands must be restored as well.
 func TestLargeRecord(t *testing.T) {
-	slowtest.Skip(t)
 	j := newTestLog(t, nil)
 	j.mustApply(tree.CreateProvider{UUID: uuid(1), Name: "host"})
 	var devices []tree.Device
@@ -299,7 +296,6 @@ func TestWriteErrorsAreReturned(t *testing.T) {
 }
 
 func TestReadErrorsAreReturned(t *testing.T) {
-	slowtest.Skip(t)
 	broken := errors.New("broken disk")
 	b := snapshot(t, smallView(t))
 	for n := range len(b) + 1 {
@@ -312,7 +308,6 @@ func TestReadErrorsAreReturned(t *testing.T) {
 
 // Concurrency affects neither the result nor the errors.
 func TestReadSnapshotBeside(t *testing.T) {
-	slowtest.Skip(t)
 	runTask := func(task func()) func() {
 		done := make(chan struct{})
 		go func() {

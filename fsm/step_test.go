@@ -98,7 +98,6 @@ func TestPanicAtEveryStepHalts(t *testing.T) {
 }
 
 func TestErrorAtEveryStepRejects(t *testing.T) {
-	slowtest.Skip(t)
 	eachStep(t, func(t *testing.T, j *testLog, b *faultInjector, op tree.Op) {
 		before := j.m.View()
 		digest := before.Digest()

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -41,7 +40,6 @@ func claimUntilFull(t *testing.T, s *tree.State, r *Request) int64 {
 // still be plausible: it uses no more of a class than is free, and is positive if
 // one claim fits.
 func TestFit(t *testing.T) {
-	slowtest.Skip(t)
 	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 1500)
 	t.Logf("%d rounds", rounds)

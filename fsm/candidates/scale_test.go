@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // devices returns hosts that each have the given number of one-unit children.
@@ -218,7 +217,6 @@ func pairSets(n int) *Request {
 }
 
 func TestSteps(t *testing.T) {
-	slowtest.Skip(t)
 	for _, c := range workloads {
 		t.Run(c.name, func(t *testing.T) {
 			s := c.world.state(t)

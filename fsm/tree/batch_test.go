@@ -3,14 +3,11 @@ package tree
 import (
 	"fmt"
 	"testing"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // TestBatches applies random transactions, mostly claims and releases, both one at a time and in
 // batches. Errors, effects and states must match, and a batch must not modify its starting state.
 func TestBatches(t *testing.T) {
-	slowtest.Skip(t)
 	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -48,7 +47,6 @@ const historyLength = 500
 // TestHistories applies random transactions and compares State with the model: rejections, content and
 // effects. It then checks that no earlier state was modified.
 func TestHistories(t *testing.T) {
-	slowtest.Skip(t)
 	for _, seed := range seeds(t) {
 		rules := Rules(seed % (uint64(RulesNewest) + 1)) //nolint:gosec // a small number
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

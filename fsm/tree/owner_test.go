@@ -5,8 +5,6 @@ import (
 	"iter"
 	"slices"
 	"testing"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // history returns the checked states produced by random transactions.
@@ -60,7 +58,6 @@ func choices(s *State) []Choice {
 // Every scan strategy returns the same holdings and consumers as a full scan, in every state of a
 // random history, even after later batches have run.
 func TestChoiceMatchesFullScan(t *testing.T) {
-	slowtest.Skip(t)
 	states := history(t, 7, 800)
 	held, chosen := 0, map[scanStrategy]int{}
 	for i := 0; i < len(states); i += 9 {

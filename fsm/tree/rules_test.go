@@ -2,8 +2,6 @@ package tree
 
 import (
 	"testing"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // Units apply to new allocations only. Older allocations can be kept, reduced, or moved to another
@@ -190,7 +188,6 @@ func TestUnitsOfAReshape(t *testing.T) {
 
 // Tombstones are evicted in log order, and there are never more than 2*tombstoneLimit.
 func TestTombstonesAreBounded(t *testing.T) {
-	slowtest.Skip(t)
 	s := New().WithRules(RulesSecond)
 	last := 0
 	for s.deletedProviders.older.len() == 0 || s.deletedProviders.newer.len() < tombstoneLimit-1000 {

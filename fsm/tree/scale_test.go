@@ -54,7 +54,6 @@ func steps(t testing.TB, s *State, ops ...Op) int {
 const many = 100_000
 
 func TestStepsWithManyChildren(t *testing.T) {
-	slowtest.Skip(t)
 	small, large := star(t, 10), star(t, many)
 	for _, op := range []Op{
 		create(many+9, "x", "top"), RenameProvider{ByName("top"), "x"}, RenameProvider{ByName("child7"), "x"},
@@ -158,7 +157,6 @@ func TestStepsOfPopulate(t *testing.T) {
 
 // TestLargeLists uses one provider and one consumer with very long lists.
 func TestLargeLists(t *testing.T) {
-	slowtest.Skip(t)
 	const n = 20_000
 	aggregates := make([]UUID, n)
 	list := make([]Device, n)

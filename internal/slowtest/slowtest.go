@@ -11,8 +11,8 @@ func Enabled() bool {
 	return os.Getenv("TEST_SLOW") == "1"
 }
 
-// Skip skips the test unless TEST_SLOW is 1. Call it in tests that take more than a quarter of a
-// second, and in those whose result depends on scheduling or on real time.
+// Skip skips the test unless TEST_SLOW is 1. Call it in tests that take more than a second, and in
+// those whose result depends on scheduling or on real time.
 func Skip(t testing.TB) {
 	t.Helper()
 	if !Enabled() {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/storetest"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/underway"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -52,7 +51,6 @@ func TestExecutedBatchIsNeverNotApplied(t *testing.T) {
 }
 
 func TestBatchResponseIsLimited(t *testing.T) {
-	slowtest.Skip(t)
 	calls := append(slices.Repeat(readLargeProvider, 250), wire.TogetherCall{Method: http.MethodGet, Path: "/v1/providers/tiny"})
 	body := postBatch(t, nil, 1000, calls).Body.Bytes()
 	last := body[max(0, bytes.LastIndex(body, []byte(`{"status":`))):]

@@ -90,7 +90,6 @@ func replay(t *testing.T, path string, url func(i, n int) string) {
 
 // TestCases replays every case file against a store without Raft.
 func TestCases(t *testing.T) {
-	slowtest.Skip(t)
 	eachCaseFile(t, func(t *testing.T, path string) {
 		if *record == "" {
 			url := serve(t, storetest.New(), Config{Policy: legacyPolicy(t)})

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-
-	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func newLedger() Ledger[int, int] { return NewLedger[int, int](searchInt, searchInt) }
@@ -55,7 +53,6 @@ func checkLedger(t *testing.T, l *Ledger[int, int], want map[int]int, r *rand.Ra
 // Every version stays unchanged, even if other versions are discarded or the
 // history forks.
 func TestLedgerVersions(t *testing.T) {
-	slowtest.Skip(t)
 	r := newRand(t)
 	for _, keys := range []int{5, 200, 3000, 30_000} {
 		type version struct {

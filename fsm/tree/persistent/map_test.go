@@ -8,7 +8,6 @@ import (
 	"sort"
 	"testing"
 
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -76,7 +75,6 @@ func checkShape(t *testing.T, n *node[int, int], level int) int {
 
 // Every version in a long history stays unchanged.
 func TestMapVersions(t *testing.T) {
-	slowtest.Skip(t)
 	r := newRand(t)
 	for _, keys := range []int{5, 200, 3000, 100_000} {
 		t.Run(fmt.Sprint(keys), func(t *testing.T) {
@@ -205,7 +203,6 @@ func TestEditCopiesOnce(t *testing.T) {
 
 // A bulk-loaded Map behaves like one built with Set, including for later writes.
 func TestLoader(t *testing.T) {
-	slowtest.Skip(t)
 	r := newRand(t)
 	for _, n := range []int{0, 1, 2, loadedNodeSize, loadedNodeSize + 1, loadedNodeSize * loadedNodeSize, loadedNodeSize*loadedNodeSize + 1, 100_000} {
 		e, want := &Edit{}, map[int]int{}

@@ -14,7 +14,6 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -118,7 +117,6 @@ func randomValue(rnd *rand.Rand, n *node) any {
 }
 
 func TestValidateAgreesWithLibrary(t *testing.T) {
-	slowtest.Skip(t)
 	seed := testseed.Get(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	violated := map[string]bool{}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -56,7 +55,6 @@ func populate(t *testing.T, providers []wire.PopulateProvider, classes, traits [
 // The store accepts each tree once its classes and traits exist, and again after
 // two disks swap names.
 func TestStoreAccepts(t *testing.T) {
-	slowtest.Skip(t)
 	for _, name := range []string{"flat", "numa", "accelerators", "arm"} {
 		t.Run(name, func(t *testing.T) {
 			f := loadFixture(t, name)

@@ -28,7 +28,6 @@ func (f fixture) with(path, content string) fixture {
 }
 
 func TestEssentialFiles(t *testing.T) {
-	slowtest.Skip(t)
 	numa := loadFixture(t, "numa")
 	const node1 = "/sys/devices/system/node/node1/"
 	for _, c := range []struct{ path, content, want string }{

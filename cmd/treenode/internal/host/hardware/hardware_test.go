@@ -15,7 +15,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/internal/gpu"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -167,7 +166,6 @@ func TestThisMachine(t *testing.T) {
 }
 
 func TestIdentity(t *testing.T) {
-	slowtest.Skip(t)
 	f := loadFixture(t, "numa")
 	const id = "0c1d2e3f405162738495a6b7c8d9eaf0"
 	tree := func(f fixture, o Options) []wire.PopulateProvider {
@@ -227,7 +225,6 @@ func TestIdentity(t *testing.T) {
 // A disk with a world wide name keeps its UUID under any kernel name, and its
 // provider takes the new name.
 func TestDisksSwapNames(t *testing.T) {
-	slowtest.Skip(t)
 	f := loadFixture(t, "numa")
 	uuidOfDisk := func(name string) string {
 		t.Helper()
@@ -249,7 +246,6 @@ func TestDisksSwapNames(t *testing.T) {
 }
 
 func TestHostName(t *testing.T) {
-	slowtest.Skip(t)
 	f := loadFixture(t, "flat")
 	for _, none := range []string{"(none)", "", "a b", "n\xc3\xb6de", strings.Repeat("x", 129)} {
 		f["/proc/sys/kernel/hostname"] = none + "\n"
