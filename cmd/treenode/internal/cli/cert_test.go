@@ -8,12 +8,10 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/certs"
 )
 
 func TestCert(t *testing.T) {
-	slowtest.Skip(t)
 	dir := filepath.Join(t.TempDir(), "certs")
 	good := func(args ...string) string {
 		t.Helper()

@@ -10,7 +10,6 @@ import (
 )
 
 func TestStrictTxn(t *testing.T) {
-	slowtest.Skip(t)
 	for _, c := range []struct{ name, text, want string }{
 		{"unknown key", "ops:\n- create_provider:\n    name: a\n    colour: red\n", `f.yaml:4: ops[0].create_provider: unknown key "colour"; valid keys are name, parent, uuid`},
 		{"unknown operation", "ops:\n- paint: {}\n", `f.yaml:2: ops[0]: unknown key "paint"`},

@@ -73,7 +73,6 @@ func TestLenientInput(t *testing.T) {
 
 // Every parser reads a number in any notation as the same value, or rejects it.
 func TestNumberFormats(t *testing.T) {
-	slowtest.Skip(t)
 	dir := t.TempDir()
 	readers := map[string]func(number string) (int64, error){
 		"apply": func(number string) (int64, error) {

@@ -282,7 +282,6 @@ func TestSearchesNoteReservations(t *testing.T) {
 }
 
 func TestTokenNewWarnsOfUnknownRoles(t *testing.T) {
-	slowtest.Skip(t)
 	for roles, warns := range map[string]bool{"user": false, "Admin,reader": false, "usr": true} {
 		_, stderr, code := run(t, "", "token", "new", "--user", "ida", "--project", "vision", "--roles", roles)
 		if code != 0 || strings.Contains(stderr, "warning") != warns {

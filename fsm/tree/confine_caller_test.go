@@ -1,0 +1,112 @@
+package tree
+
+import (
+	"slices"
+	"testing"
+)
+
+// The API rejects most forbidden transactions itself. These tests check the state machine, which has the last word.
+
+// wantForbiddenAnywhere checks that an operator may apply ops, and that the caller may not, wherever they stand among
+// repetitions of an allowed operation.
+func wantForbiddenAnywhere(t *testing.T, s *State, c *Caller, allowed Op, ops ...Op) {
+	t.Helper()
+	const repeats = 3
+	for at := range repeats + 1 {
+		all := slices.Insert(slices.Repeat([]Op{allowed}, repeats), at, ops...)
+		if _, got := applyChecked(t, s, Txn{Ops: all, Caller: c}); got != CodeForbidden {
+			t.Errorf("%+v after %d allowed operations: got %v, want %v", ops, at, got, CodeForbidden)
+		}
+	}
+	mustApply(t, s, append([]Op{allowed}, ops...)...)
+	if _, got := applyChecked(t, s, Txn{Ops: []Op{allowed, allowed}, Caller: c}); got != 0 {
+		t.Errorf("%+v: got %v, want success", allowed, got)
+	}
+}
+
+func TestAgentChangesOnlyOwnHardware(t *testing.T) {
+	const custom = "CUSTOM_PORT"
+	gpu, configured := ByName("h_gpu0"), ByName("h_nic0")
+	port := []Device{{Class: custom, Identifier: "p0"}}
+	s := mustApply(t, New().WithRules(RulesNewest), addUser("agent:h", "agent", 1), addUser("agent:h_gpu9", "agent", 2), CreateResourceClass{custom},
+		create(1, "h", ""), create(2, "other", ""), create(3, "h_gpu0", "h"), create(4, "h_nic0", "h"), create(5, "h_gpu9", "h"),
+		create(6, "h_NUMA0", "h"), create(7, "h_NUMA1", "h_NUMA0"), create(8, "h_gpu1", "h_NUMA1"),
+		setInventories("h_gpu0", inv("PGPU", 1)), ChangeResources{Set, configured, port}, CordonProvider{Provider: ByName("h_NUMA0")})
+	agent, allowed := &Caller{User: "agent:h", Action: WriteOwnHost}, ChangeTraits{Add, gpu, []string{"HW_NUMA_ROOT"}}
+	for name, ops := range map[string][]Op{
+		"report on another host":           {SetUnclaimed{Host: ByName("other")}},
+		"change a nested host":             {ChangeTraits{Add, ByName("h_gpu9"), []string{"HW_NUMA_ROOT"}}},
+		"move a nested host":               {MoveProvider{ByName("h_gpu9"), gpu}},
+		"backdate a cordon":                {CordonProvider{Provider: gpu, Reason: AgentReason + "missing", Since: 1}},
+		"rename the host":                  {RenameProvider{ByName("h"), "h_gpu5"}},
+		"remove an operator's devices":     {ChangeResources{Remove, configured, port}},
+		"remove them with their provider":  {RemoveProvider{Provider: configured}},
+		"add devices of another class":     {ChangeResources{Add, gpu, port}},
+		"name a part as no part is named":  {RenameProvider{ByName("h_gpu1"), "h_x"}},
+		"name a part as another host's":    {create(9, "h_gpu9_mig0", "h")},
+		"name a part as a longer host's":   {create(9, "h_gpu2_pci_0", "h")},
+		"name a disk as a longer host's":   {create(9, "h_gpu2_disk_sda", "h")},
+		"leave the cordon of a far parent": {MoveProvider{ByName("h_gpu1"), ByName("h")}},
+		"claim":                            {claimOp(guest, alloc("h_gpu0", "PGPU", 1))},
+		"add an administrator":             {addUser("root", "admin", 3)},
+	} {
+		t.Run(name, func(t *testing.T) { wantForbiddenAnywhere(t, s, agent, allowed, ops...) })
+	}
+}
+
+func TestUserChangesOnlyOwnClaims(t *testing.T) {
+	const mine, others, othersExpired, fresh = 110, 111, 112, 113
+	s := mustApply(t, sample(t).WithRules(RulesNewest), addUser("eva", "user", 1),
+		claimAs("ml", "eva", mine, 1), lease(mine, 60), claimAs("web", "bob", others, 1), lease(others, 60),
+		claimAs("web", "bob", othersExpired, 1), lease(othersExpired, 60))
+	s = mustApply(t, s, EndHolds{[]EndedHold{{testUUID(othersExpired), s.Revision()}}})
+	for name, ops := range map[string][]Op{
+		"change a provider":               {create(9, "new", "")},
+		"become an operator":              {SetOperator{User: "eva", Operator: true}},
+		"name an aggregate":               {SetName{OfAggregate, testUUID(201), "rack"}},
+		"release another's among my own":  {Release{[]UUID{testUUID(mine), testUUID(others)}}, claimAs("ml", "eva", mine, 1), lease(mine, 60)},
+		"resume another's claim":          {Resume{testUUID(othersExpired)}},
+		"release another's expired claim": {Release{[]UUID{testUUID(othersExpired)}}},
+		"give only one of two an end":     {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), claimAs("ml", "eva", fresh+1, 1)},
+		"take the end of a new claim":     {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), lease(fresh, 0)},
+		"give a new claim away":           {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), claimAs("ml", "max", fresh, 1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, action := range []string{WriteOwnClaims, WriteHolds} {
+				wantForbiddenAnywhere(t, s, &Caller{User: "eva", Project: "ml", Action: action}, lease(mine, 30), ops...)
+			}
+		})
+	}
+}
+
+// A conflict would tell the caller about what the precondition names.
+func TestPreconditionNeedsRights(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), claimAs("ml", "eva", 110, 1), lease(110, 60))
+	user := Txn{Caller: &Caller{User: "eva", Project: "ml", Action: WriteOwnClaims}, Ops: []Op{lease(110, 30)}}
+	agent := Txn{Caller: &Caller{User: "agent:host", Action: WriteOwnHost}, Ops: []Op{UncordonProvider{ByName("host")}}}
+	for _, c := range []struct {
+		txn       Txn
+		condition Precondition
+	}{
+		{user, Precondition{Kind: BeyondLimits}},
+		{user, Precondition{Kind: ConsumerGeneration, Consumer: testUUID(guest), Value: 99}},
+		{user, Precondition{Kind: ConsumerHolder, Consumer: testUUID(guest), Value: 99}},
+		{agent, Precondition{Kind: ProviderGeneration, Provider: ByName("storage"), Value: 99}},
+		{agent, Precondition{Kind: ProviderParent, Provider: ByName("storage")}},
+	} {
+		c.txn.Preconditions = []Precondition{{Kind: ProviderAbsent, Provider: ByName("absent")}, c.condition}
+		if _, got := applyChecked(t, s, c.txn); got != CodeForbidden {
+			t.Errorf("%+v by %s: got %v, want %v", c.condition, c.txn.Caller.User, got, CodeForbidden)
+		}
+	}
+}
+
+func TestCallerWithoutNameOwnsNothing(t *testing.T) {
+	s := sample(t).WithRules(RulesNewest)
+	for _, c := range []*Caller{{User: "eva", Action: WriteHolds}, {Project: "ml", Action: WriteHolds}} {
+		ops := []Op{claimAs(c.Project, c.User, 110, 1), lease(110, 60)}
+		if _, got := applyChecked(t, s, Txn{Ops: ops, Caller: c}); got != CodeForbidden {
+			t.Errorf("a claim by %+v: got %v, want %v", c, got, CodeForbidden)
+		}
+	}
+}
