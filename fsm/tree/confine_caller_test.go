@@ -54,17 +54,23 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 	}
 }
 
+func TestAgentReportsButDoesNotMoveItsHost(t *testing.T) {
+	s := mustApply(t, New().WithRules(RulesNewest), create(1, "rack", ""), create(2, "h", "rack"))
+	wantForbiddenAnywhere(t, s, &Caller{User: "agent:h", Action: WriteOwnHost}, SetUnclaimed{Host: ByName("h")}, MoveProvider{Provider: ByName("h")})
+}
+
 func TestUserChangesOnlyOwnClaims(t *testing.T) {
-	const mine, others, othersExpired, fresh = 110, 111, 112, 113
+	const mine, others, othersExpired, namesakes, fresh = 110, 111, 112, 113, 114
 	s := mustApply(t, sample(t).WithRules(RulesNewest), addUser("eva", "user", 1),
 		claimAs("ml", "eva", mine, 1), lease(mine, 60), claimAs("web", "bob", others, 1), lease(others, 60),
-		claimAs("web", "bob", othersExpired, 1), lease(othersExpired, 60))
+		claimAs("web", "eva", namesakes, 1), lease(namesakes, 60), claimAs("web", "bob", othersExpired, 1), lease(othersExpired, 60))
 	s = mustApply(t, s, EndHolds{[]EndedHold{{testUUID(othersExpired), s.Revision()}}})
 	for name, ops := range map[string][]Op{
 		"change a provider":               {create(9, "new", "")},
 		"become an operator":              {SetOperator{User: "eva", Operator: true}},
 		"name an aggregate":               {SetName{OfAggregate, testUUID(201), "rack"}},
 		"release another's among my own":  {Release{[]UUID{testUUID(mine), testUUID(others)}}, claimAs("ml", "eva", mine, 1), lease(mine, 60)},
+		"release a namesake's claim":      {Release{[]UUID{testUUID(namesakes)}}},
 		"resume another's claim":          {Resume{testUUID(othersExpired)}},
 		"release another's expired claim": {Release{[]UUID{testUUID(othersExpired)}}},
 		"give only one of two an end":     {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), claimAs("ml", "eva", fresh+1, 1)},

@@ -105,3 +105,23 @@ func cancelAs(t *testing.T, caller, route, body string) *cancelRecorder {
 	doRequest(t, newTestServer(t, node, Config{Auth: tokenAuth(callers)}), method, path, body, auth.TokenHeader, caller)
 	return node
 }
+
+// A leader of an earlier release knows nothing of callers, so preconditions must confine the transaction.
+func TestPreconditionsConfineCallerBeforeLevel9(t *testing.T) {
+	for user, c := range map[string]struct {
+		ops  []string
+		want tree.PreconditionKind
+	}{
+		"ann":       {[]string{claimOp(1, "other", oneCPU), holdOp(1, leased)}, tree.OwnClaims},
+		"agent:box": {[]string{`{"uncordon": {"provider": "box"}}`}, tree.OwnHost},
+	} {
+		l := newStoredLab(t)
+		l.reconfigure(beforeLevel9{l.node}, Config{})
+		var got []tree.Precondition
+		l.node.BeforeNext(func(cmd fsm.Command) { got = cmd.Txn.Preconditions })
+		l.txn(200, user, c.ops...)
+		if !slices.ContainsFunc(got, func(p tree.Precondition) bool { return p.Kind == c.want }) {
+			t.Errorf("%s: got the preconditions %+v, want one of the kind %v", user, got, c.want)
+		}
+	}
+}

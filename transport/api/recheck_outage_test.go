@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/transport/auth"
@@ -22,21 +21,26 @@ func TestBackupOutlastsOnlyOutageOfKeystone(t *testing.T) {
 		"outage":                   {"keystone", time.Hour, outage, true},
 		"outage beyond the expiry": {"keystone", time.Second, outage, false},
 		"revoked token":            {"keystone", time.Hour, auth.Unauthenticated("gone", ""), false},
+		"lost role":                {"keystone", time.Hour, nil, false},
 		"outage of another method": {"token", time.Hour, outage, false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			id, authn := *auth.Admin(), &accountAuth{}
 			id.Method, id.Expires = c.method, time.Now().Add(c.validFor)
 			authn.Store(&account{id: id})
 			s, r := newTestServer(t, newNode(), Config{Auth: authn}), httptest.NewRequest(http.MethodGet, "/v1/backup", nil)
+			now := time.Now()
+			s.Now = func() time.Time { // each check is due
+				now = now.Add(10 * time.Second)
+				return now
+			}
 			r.Header.Set(auth.TokenHeader, "ann")
 			out := revokingRecorder{httptest.NewRecorder(), func() {
-				authn.Store(&account{err: c.err})
-				time.Sleep(10 * time.Second)
+				authn.Store(&account{id: auth.Identity{User: id.User, Project: id.Project, Method: c.method}, err: c.err})
 			}}
 			defer func() {
 				if aborted := recover() != nil; aborted == c.goesOn || (out.Body.Len() > 0) != c.goesOn {
-					t.Errorf("%s: got %d bytes and aborted = %t, want the backup to go on = %t", name, out.Body.Len(), aborted, c.goesOn)
+					t.Errorf("got %d bytes and aborted = %t, want the backup to go on = %t", out.Body.Len(), aborted, c.goesOn)
 				}
 			}()
 			s.ServeHTTP(out, r)

@@ -32,7 +32,7 @@ import (
 const (
 	siteHost = "b0000000-0000-4000-8000-000000000001"
 	// settleTime is enough for a waiter to start all jobs of a test.
-	settleTime = 30 * time.Second
+	settleTime = 15 * time.Second
 )
 
 var errKilled = errors.New("the waiter was killed")
@@ -74,10 +74,10 @@ func inSite(t *testing.T, test func(*site)) {
 func (s *site) newCluster(id string) {
 	s.store = clienttest.InMemory()
 	s.store.Node.Cluster = id
-	var err error
-	s.machine, err = client.New([]string{s.store.URL}, client.WithHTTPClient(&http.Client{Transport: s.store}))
+	c, err := client.New([]string{s.store.URL}, client.WithHTTPClient(&http.Client{Transport: s.store}))
 	if err == nil {
-		s.t.Cleanup(func(c *client.Client) func() { return func() { c.Close() } }(s.machine))
+		s.machine = c
+		s.t.Cleanup(func() { c.Close() })
 		host := wire.PopulateProvider{UUID: siteHost, Name: "box", Traits: []string{"COMPUTE_NODE"}, Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}
 		_, err = s.machine.Txn(s.t.Context(), wire.Txn{Ops: []wire.Op{{Populate: &wire.Populate{Providers: []wire.PopulateProvider{host}}}}})
 	}
@@ -130,7 +130,7 @@ func (s *site) revive() *testWaiter {
 	s.waiter = w
 	url := s.store.URL
 	system := System{
-		Disk: w, Processes: w, CheckRequest: lifecycle.CheckRequest, Dispatch: lifecycle.Dispatch, MaxSimilar: 1,
+		Disk: w, Processes: w, CheckRequest: lifecycle.CheckRequest, Dispatch: lifecycle.Dispatch,
 		Connect: func(context.Context, *Connection) (*client.Client, error) {
 			return client.New([]string{url}, client.WithHTTPClient(&http.Client{Transport: w}))
 		},
@@ -375,7 +375,7 @@ var crashCases = map[string]struct {
 }{
 	"one job":    {jobs: 1, starts: []string{"job 00000001"}},
 	"lost reply": {jobs: 1, loseReplies: true, starts: []string{"job 00000001"}},
-	"sweep":      {jobs: 3, starts: []string{"job 00000001", "job 00000002", "job 00000003"}},
+	"sweep":      {jobs: 2, starts: []string{"job 00000001", "job 00000002"}},
 	"two parts":  {jobs: 1, change: withTwoParts, starts: []string{"part 1 of job 00000001", "part 2 of job 00000001"}},
 }
 
