@@ -41,3 +41,12 @@ func TestNoRuleLiftsCallersLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestMistypedRuleAllowsNothing(t *testing.T) {
+	admin := auth.Identity{User: "a", Project: "p", Roles: []string{"admin"}}
+	for _, text := range []string{"%@", "role:x or % @", "role:admin%(unknown)s"} {
+		if p, err := New(Secure, []byte(`"`+Backup+`": "`+text+`"`)); err == nil && p.Allows(Backup, admin, "") {
+			t.Errorf("%q: got a rule that allows the action, want an error or a rule that denies it", text)
+		}
+	}
+}

@@ -365,7 +365,8 @@ func killAtEachStep(t *testing.T, afterKill func(*site), test func(*site)) {
 	}
 }
 
-func withTwoParts(o *Order) { o.Requeue, o.Job.Part = 1, 1 }
+// withTwoParts allows a third part, which must not start because the second one succeeds.
+func withTwoParts(o *Order) { o.Requeue, o.Job.Part = 2, 1 }
 
 var crashCases = map[string]struct {
 	jobs        int
