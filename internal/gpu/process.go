@@ -19,6 +19,7 @@ var FullMemory = Process{Program: "memory over half full"}
 
 const (
 	unclaimedPrefix = "in use without a claim by "
+	fullReason      = "in use without a claim: its memory is over half full"
 	unknownUser     = "an unknown user"
 	unknownProgram  = "?"
 )
@@ -27,6 +28,9 @@ const (
 // "in use without a claim by eva (pid 4711, python)". It omits the memory, so the
 // reason does not change while the process runs.
 func (p Process) UnclaimedReason() string {
+	if p == FullMemory {
+		return fullReason
+	}
 	if p.User == "" {
 		p.User = unknownUser
 	}
@@ -39,6 +43,9 @@ func (p Process) UnclaimedReason() string {
 // ParseUnclaimed reverses UnclaimedReason. The caller must first remove the prefix
 // that marks an agent's cordon.
 func ParseUnclaimed(reason string) (Process, bool) {
+	if reason == fullReason {
+		return FullMemory, true
+	}
 	rest, hasPrefix := strings.CutPrefix(reason, unclaimedPrefix)
 	rest, hasSuffix := strings.CutSuffix(rest, ")")
 	user, rest, _ := strings.Cut(rest, " (pid ")

@@ -10,7 +10,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
-	"github.com/treenode/treenode/internal/gpu"
 )
 
 // printGPUs prints what the agent has read about each GPU, for a bug report.
@@ -59,9 +58,6 @@ func describeGPU(g *hardware.GPUDevice, ids ...string) []string {
 	}
 	if g.Unusable != "" {
 		lines = append(lines, "  not usable: "+g.Unusable)
-	}
-	if g.Full {
-		lines = append(lines, "  "+gpu.FullMemory.Program)
 	}
 	for _, p := range g.Processes {
 		lines = append(lines, fmt.Sprintf("  used by pid %d (%s) of %s", p.PID, p.Program, cmp.Or(p.User, "an unknown user")))

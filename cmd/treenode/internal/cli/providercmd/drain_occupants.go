@@ -119,7 +119,7 @@ func (o occupants) String() string {
 func describeUnclaimed(u wire.Unclaimed) string {
 	h := u.Holder
 	if h.PID == 0 && h.Command == gpu.FullMemory.Program {
-		return treeview.Printable("a GPU of " + u.Host + " is in use without a claim: its memory is over half full")
+		return treeview.Printable("a GPU of " + u.Host + " is " + gpu.FullMemory.UnclaimedReason())
 	}
 	who := fmt.Sprintf("%s of %s (pid %d)", cmp.Or(h.Name, h.Command, "a process"), cmp.Or(h.User, "an unknown user"), h.PID)
 	if u.Unconfirmed {

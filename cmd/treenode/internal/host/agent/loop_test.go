@@ -11,7 +11,6 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
-	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -187,7 +186,7 @@ func TestFullGPU(t *testing.T) {
 	t.Parallel()
 	full := func() *hardware.Machine {
 		m := gpuMachine()
-		m.PCI[0].GPU.Memory = m.Root().NVIDIAMemory(nvsmi.Card{Usage: nvsmi.Usage{MemoryMiB: 1000, UsedMiB: 900}})
+		m.PCI[0].GPU.Full = true
 		return m
 	}
 	c, system := connect(t, clienttest.New(t)), LocalSystem("/", t.TempDir(), 0)

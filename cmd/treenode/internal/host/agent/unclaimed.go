@@ -34,9 +34,7 @@ type unclaimed struct {
 // add records that a process uses devices. A process on several GPUs gets one entry.
 func (u *unclaimed) add(p gpu.Process, use wire.UnclaimedUse) {
 	use.User, use.Command = p.User, p.Program
-	if i := slices.IndexFunc(u.uses, func(o wire.UnclaimedUse) bool {
-		return !o.Job && !use.Job && o.PID == use.PID && o.Command == use.Command
-	}); i >= 0 {
+	if i := slices.IndexFunc(u.uses, func(o wire.UnclaimedUse) bool { return !o.Job && !use.Job && o.PID == use.PID }); i >= 0 {
 		u.uses[i].Providers = append(u.uses[i].Providers, use.Providers...)
 	} else if len(u.uses) < wire.MaxUnclaimedUses {
 		u.uses = append(u.uses, use)
@@ -230,8 +228,7 @@ func (p *plan) withholdUnclaimed(w *component, claims []*hostClaim, holders []Lo
 	if len(users)+len(claims) == 0 && isFull(w) {
 		p.unclaimed.full = append(p.unclaimed.full, w.gpu.Location)
 		if wasCordoned || !w.gpu.Unconfirmed {
-			users = append(users, gpu.FullMemory)
-			p.unclaimed.add(gpu.FullMemory, wire.UnclaimedUse{Providers: []string{w.UUID}})
+			users = append(users, gpu.FullMemory) // it is no process, so only the cordon reports it
 		}
 	}
 	if len(users) == 0 {

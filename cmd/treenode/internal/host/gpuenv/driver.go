@@ -109,7 +109,7 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 	for i := range gpus {
 		g := &gpus[i]
 		g.Unusable, g.Processes = g.facts.Unusable, nil
-		g.memory = hardware.MemoryUse{}
+		g.Full = false
 		switch {
 		case g.Unusable != "":
 		case g.simulated:
@@ -120,16 +120,14 @@ func (d *Driver) Check(ctx context.Context, gpus []GPU) (_ []GPU, err error) {
 			d.checkNVIDIA(g, report)
 			g.indexCertain = g.indexCertain && !d.Root.HasMPSDaemon() && (!byAgent || !d.Root.HidesCards(report))
 			if byAgent { // the memory and the processes may have been the previous job's
-				g.memory = hardware.MemoryUse{}
+				g.Full = false
 				g.Processes = slices.DeleteFunc(g.Processes, func(p gpu.Process) bool { return !d.Root.Running(p.PID) })
 			}
 		case g.vendor == amd:
 			checkAMD(g, kfd)
 		}
 		g.Processes = record.Ignored.Remove(g.Processes)
-		if len(g.Processes) == 0 && g.memory.Full(record.Ignored) {
-			g.Processes = []gpu.Process{gpu.FullMemory}
-		}
+		g.Full = g.Full && len(g.Processes) == 0 && !g.Shared
 		if g.Shared {
 			g.Processes = nil // on a shared GPU, they may belong to other claims
 		}
@@ -147,7 +145,7 @@ func (d *Driver) checkNVIDIA(g *GPU, report nvsmi.Report) {
 		if card.UUID == g.uuid {
 			g.index, g.indexCertain = strconv.Itoa(card.Index), report.IndicesAreCUDAs()
 			g.Unusable, g.Processes = card.Unusable, d.Root.ComputeProcesses(card.Processes)
-			g.memory = d.Root.NVIDIAMemory(card)
+			g.Full = d.Root.IsFull(card)
 			if card.MIG {
 				g.Unusable = "it is in MIG mode"
 			}
@@ -177,7 +175,7 @@ func checkAMD(g *GPU, kfd map[string][]*hardware.GPUDevice) {
 		if device.Location == g.location {
 			g.index = device.Index
 			g.Processes = device.Processes
-			g.memory = device.Memory
+			g.Full = device.Full
 			g.uuid = rocrUUID(device, kfd)
 			return
 		}

@@ -30,8 +30,10 @@ type GPU struct {
 	// UsableByOthers is set if Unusable may apply only to this job, such as one in a container.
 	UsableByOthers bool
 	// Processes are the compute processes on the GPU. Driver.Check fills them in, unless jobs share
-	// the GPU. If there are none and the memory is over half full, it lists gpu.FullMemory.
+	// the GPU.
 	Processes []gpu.Process
+	// Full is set by Driver.Check if the GPU has no Processes and is not shared, but is over half full.
+	Full bool
 	// Shared is set if an allocation ratio lets other jobs use the GPU too.
 	Shared bool
 
@@ -44,7 +46,6 @@ type GPU struct {
 	// are sure to use it.
 	index        string
 	indexCertain bool
-	memory       hardware.MemoryUse
 }
 
 // Problem returns why a new job must not start on the GPU, as in "not usable: it is in MIG mode", or "".
@@ -52,16 +53,13 @@ func (g GPU) Problem() string {
 	switch {
 	case g.Unusable != "":
 		return "not usable: " + g.Unusable
-	case g.Full():
-		return "in use without a claim: its memory is over half full"
+	case g.Full:
+		return gpu.FullMemory.UnclaimedReason()
 	case len(g.Processes) > 0:
 		return g.Processes[0].UnclaimedReason()
 	}
 	return ""
 }
-
-// Full reports whether the GPU's memory is over half full, although no process computes on it.
-func (g GPU) Full() bool { return slices.Contains(g.Processes, gpu.FullMemory) }
 
 // CardIn returns the GPU's card in a report. It reports false for a MIG instance.
 func (g GPU) CardIn(report nvsmi.Report) (nvsmi.Card, bool) {

@@ -25,8 +25,7 @@ type GPUDevice struct {
 	UsedMiB     int64
 	Utilization int           // in percent; -1 if unknown
 	Processes   []gpu.Process // those that compute, sorted by PID
-	Memory      MemoryUse
-	Full        bool // Memory is over half full; set by Machine.Ignore
+	Full        bool          // over half of the memory is in use, besides that of Processes
 	// Unconfirmed is set by the agent if Full may be due to a job that has just ended.
 	Unconfirmed bool
 

@@ -64,7 +64,7 @@ func ReadKFD(root Root) map[string][]*GPUDevice {
 	}
 	root.addKFDProcesses(nodes)
 	for _, node := range nodes {
-		node.Memory = root.amdMemory(node)
+		node.Full = root.isFullKFD(node)
 	}
 	return cards
 }

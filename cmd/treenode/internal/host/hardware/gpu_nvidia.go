@@ -169,7 +169,7 @@ func (r *scanner) addReport(cards map[string]*PCIDevice, report nvsmi.Report) {
 		g.Link = 1 + slices.IndexFunc(groups, func(group []int) bool { return slices.Contains(group, index) })
 		g.MemoryMiB = card.MemoryMiB
 		g.UsedMiB = card.UsedMiB
-		g.Memory = r.root.NVIDIAMemory(card)
+		g.Full = r.root.IsFull(card)
 		g.Utilization = card.Utilization
 		if card.Unified {
 			g.MemoryMiB = r.MemoryKB / 1024

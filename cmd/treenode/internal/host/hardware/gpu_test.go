@@ -261,7 +261,7 @@ func TestFullNVIDIACard(t *testing.T) {
 		"desktop that fills it":     {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "gnome-shell")}, true},
 		"idle MPS server":           {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "nvidia-cuda-mps-server")}, true},
 		"ignored program":           {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("C", "ollama")}, false},
-		"ignored graphical program": {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 700, Processes: lists("G", "obs")}, false},
+		"program of unknown size":   {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 900, Processes: strings.Replace(lists("C", "ollama"), "300 MiB", "N/A", 1)}, false},
 		"beside an ignored program": {nvsmitest.Card{MemoryMiB: 1000, UsedMiB: 900, Processes: lists("C", "ollama")}, true},
 	} {
 		test.card.Address, test.card.UUID = "0000:21:00.0", "GPU-21"
@@ -269,9 +269,22 @@ func TestFullNVIDIACard(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.Ignore(Programs{"ollama", "obs"})
+		m.Ignore(Programs{"ollama"})
 		if g := m.PCI[0].GPU; g.Full != test.want || !g.Fault.IsZero() {
 			t.Errorf("%s: got full=%t and the fault %q, want full=%t and no fault", name, g.Full, g.Fault.Problem, test.want)
+		}
+	}
+}
+
+func TestCardWithAddressTranslationIsNeverFull(t *testing.T) {
+	for mode, want := range map[string]bool{"ATS": false, "HMM": true, "None": true} {
+		report, err := nvsmi.ParseReport(`<nvidia_smi_log><gpu id="0000:21:00.0"><product_name>NVIDIA GB200</product_name><uuid>GPU-21</uuid>
+			<addressing_mode>` + mode + `</addressing_mode><fb_memory_usage><total>1000 MiB</total><used>900 MiB</used></fb_memory_usage></gpu></nvidia_smi_log>`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := Root(t.TempDir()).IsFull(report.Cards[0]); got != want {
+			t.Errorf("addressing mode %s: got full=%t, want %t", mode, got, want)
 		}
 	}
 }
@@ -291,9 +304,7 @@ func TestFullAMDCard(t *testing.T) {
 		f := withoutPCI(t).withCard("03", test.ids, "amdgpu").withKFDNode(1, 0x300, 0xa, 0)
 		f[pciDir+"/0000:03:00.0/mem_info_vram_used"] = fmt.Sprint(int64(test.usedGiB) << 30)
 		f[kfdDir+"/proc/71/vram_101"] = fmt.Sprint(int64(test.processGiB) << 30)
-		m := f.read(t)
-		m.Ignore(nil)
-		if got := m.PCI[0].GPU.Full; got != test.want {
+		if got := f.read(t).PCI[0].GPU.Full; got != test.want {
 			t.Errorf("%s: got full=%t, want %t", test.name, got, test.want)
 		}
 	}

@@ -37,22 +37,19 @@ func (p Programs) Check() error {
 
 // Remove deletes the processes of the programs from list, and returns the rest.
 func (p Programs) Remove(list []gpu.Process) []gpu.Process {
-	return slices.DeleteFunc(list, p.match)
-}
-
-func (p Programs) match(process gpu.Process) bool {
-	name := process.Program
-	return slices.ContainsFunc(p, func(pattern string) bool {
-		matches, _ := path.Match(pattern, name) // an invalid pattern matches nothing
-		matchesTruncated := len(name) == kernelNameBytes && strings.HasPrefix(pattern, name)
-		return matches || matchesTruncated
+	return slices.DeleteFunc(list, func(process gpu.Process) bool {
+		name := process.Program
+		return slices.ContainsFunc(p, func(pattern string) bool {
+			matches, _ := path.Match(pattern, name) // an invalid pattern matches nothing
+			matchesTruncated := len(name) == kernelNameBytes && strings.HasPrefix(pattern, name)
+			return matches || matchesTruncated
+		})
 	})
 }
 
-// Ignore removes the processes of the programs from the machine's GPUs, and sets GPUDevice.Full.
+// Ignore removes the processes of the programs from the machine's GPUs.
 func (m *Machine) Ignore(programs Programs) {
 	for _, g := range m.GPUs() {
 		g.Processes = programs.Remove(g.Processes)
-		g.Full = g.Memory.Full(programs)
 	}
 }

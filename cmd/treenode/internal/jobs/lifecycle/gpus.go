@@ -16,8 +16,10 @@ import (
 
 const (
 	// freeMemoryTimeout is how long a job keeps its claim while the driver may be freeing the previous job's memory.
-	freeMemoryTimeout  = 5 * time.Second
-	freeMemoryInterval = time.Second / 2
+	// A job that cannot return to the queue would fail, so it waits for maxFreeMemoryTimeout.
+	freeMemoryTimeout    = 5 * time.Second
+	maxFreeMemoryTimeout = 20 * time.Second
+	freeMemoryInterval   = time.Second / 2
 )
 
 // prepareGPUs adds the claimed GPUs to the command's environment. If a new claim has GPUs that
@@ -50,10 +52,15 @@ func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) 
 }
 
 // checkGPUs asks the driver about the GPUs, and repeats that for a short time while one is full.
+// A job that then waits for the lock of an existing claim does not ask again, and may find memory still in use.
 func (r *runner) checkGPUs(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) {
-	for start := time.Now(); ; {
+	for start, timeout := time.Now(), freeMemoryTimeout; ; {
 		checked, err := r.machine.Driver.Check(ctx, gpus)
-		if !slices.ContainsFunc(checked, gpuenv.GPU.Full) || time.Since(start) >= freeMemoryTimeout || !Pause(ctx, freeMemoryInterval) {
+		if r.role == runningOnClaim || (r.role == runningHere && r.remainingWait() == 0) {
+			timeout = maxFreeMemoryTimeout
+		}
+		full := slices.ContainsFunc(checked, func(g gpuenv.GPU) bool { return g.Full })
+		if !full || time.Since(start) >= timeout || !Pause(ctx, freeMemoryInterval) {
 			return checked, err
 		}
 	}
@@ -74,6 +81,9 @@ func (r *runner) warnOfOtherProcesses() {
 		}
 	}
 	for _, g := range r.gpus {
+		if g.Full {
+			r.warn("warning: the memory of %s is already over half full", g.Name)
+		}
 		for _, p := range g.Processes {
 			warn(g.Name, int64(p.PID), p.User, p.Program)
 		}

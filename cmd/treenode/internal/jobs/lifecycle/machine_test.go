@@ -43,6 +43,7 @@ type box struct {
 	holder *fakeLocks    // of the GPU's lock
 	mark   *fakeLocks    // the last to take devicelock.JobMark
 	stray  []gpu.Process // on the GPU
+	full   bool          // the GPU's memory is over half full
 	hidden bool          // the driver does not list the GPU
 	checks int           // calls of the driver
 	delay  time.Duration // how long the driver's next call takes
@@ -125,6 +126,7 @@ func (b *box) Check(_ context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, error) 
 	gpus = slices.Clone(gpus)
 	for i := range gpus {
 		gpus[i].Processes, gpus[i].Unusable, gpus[i].UsableByOthers = b.stray, "", b.hidden
+		gpus[i].Full = b.full
 		if b.hidden {
 			gpus[i].Unusable = "not listed"
 		}

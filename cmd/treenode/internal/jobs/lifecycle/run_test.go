@@ -49,14 +49,14 @@ func TestJobWaitsForDeviceInUse(t *testing.T) {
 	for name, use := range map[string]func(*box){
 		"lock":    func(b *box) { b.holder = &fakeLocks{} },
 		"process": func(b *box) { b.stray = []gpu.Process{{PID: 7}} },
-		"memory":  func(b *box) { b.stray = []gpu.Process{gpu.FullMemory} },
+		"memory":  func(b *box) { b.full = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(_ *testing.T, b *box) {
 				use(b)
 				j := b.start(nil).awaitWarning("gpu-0 is in use").awaitState(Waiting)
 				b.wantClaims(0)
-				b.set(func() { b.holder, b.stray = nil, nil })
+				b.set(func() { b.holder, b.stray, b.full = nil, nil, false })
 				j.awaitState(Running)
 			})
 		})
@@ -64,18 +64,31 @@ func TestJobWaitsForDeviceInUse(t *testing.T) {
 }
 
 func TestJobKeepsClaimWhileMemoryIsFreed(t *testing.T) {
-	simulate(t, func(t *testing.T, b *box) {
-		log := b.acceptRefusals()
-		b.stray = []gpu.Process{gpu.FullMemory}
-		j := b.start(func(s *runArgs) { s.Wait = 0 })
-		time.Sleep(3 * time.Second)
-		b.set(func() { b.stray = nil })
-		j.awaitState(Running)
-		b.set(func() {
-			if log.refused != 0 {
-				t.Errorf("got %d refusals, want none", log.refused)
-			}
+	for wait, freeing := range map[time.Duration]time.Duration{time.Hour: 3 * time.Second, 0: 15 * time.Second} {
+		simulate(t, func(t *testing.T, b *box) {
+			log := b.acceptRefusals()
+			b.full = true
+			j := b.start(func(s *runArgs) { s.Wait = wait })
+			time.Sleep(freeing)
+			b.set(func() {
+				b.full = false
+				if log.refused != 0 {
+					t.Errorf("with a wait of %v: got %d refusals within %v, want none", wait, log.refused, freeing)
+				}
+			})
+			j.awaitState(Running)
 		})
+	}
+}
+
+func TestExistingClaimStartsOnFullGPU(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.full = true
+		began := time.Now()
+		b.start(b.claimFor(time.Hour)).awaitWarning("the memory of gpu-0 is already over half full").awaitState(Running)
+		if got := time.Since(began); got < maxFreeMemoryTimeout {
+			t.Errorf("the job started after %v, want at least %v", got, maxFreeMemoryTimeout)
+		}
 	})
 }
 
