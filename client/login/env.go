@@ -7,16 +7,18 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/reread"
+	"github.com/treenode/treenode/internal/usertoken"
 )
 
 // Connect returns a client for the endpoints or, if there are none, for those in
 // TREENODE_ENDPOINTS. As the command line does, it sends the token in TREENODE_TOKEN or in
 // the file TREENODE_TOKEN_FILE, and trusts the CA in the file TREENODE_CACERT. All three
-// are optional. The options are applied last, so they override the variables.
+// are optional. The options override the variables.
 //
 // The client rereads both files at most once a second, and keeps the last valid content while a
 // file is missing, empty or malformed. A new CA applies to new connections, except through a proxy.
@@ -32,17 +34,18 @@ func Connect(endpoints []string, options ...client.Option) (*client.Client, erro
 	if err != nil {
 		return nil, err
 	}
+	options = slices.Concat(fromEnv, options)
 	if len(endpoints) == 0 {
-		return newStoredClient(fromEnv == nil, append(fromEnv, options...))
+		return newStoredClient(fromEnv == nil, options)
 	}
 	if os.Getenv("TREENODE_CACERT") != "" {
 		current, err := followFile("TREENODE_CACERT", func(ca string) (*tls.Config, error) { return Login{CA: ca}.TLSConfig() })
 		if err != nil {
 			return nil, err
 		}
-		fromEnv = append(fromEnv, client.WithTLSSource(func() (*tls.Config, error) { return current(), nil }))
+		options = append(options, client.WithDefaultTLSSource(func() (*tls.Config, error) { return current(), nil }))
 	}
-	return client.New(endpoints, append(fromEnv, options...)...)
+	return client.New(endpoints, options...)
 }
 
 // tokenFromEnv returns the option for the token that the environment gives, or nil if it gives none.
@@ -55,10 +58,15 @@ func tokenFromEnv() ([]client.Option, error) {
 	case token != "":
 		return nil, errors.New("set only one of TREENODE_TOKEN and TREENODE_TOKEN_FILE")
 	}
+	var last string
 	current, err := followFile("TREENODE_TOKEN_FILE", func(token string) (string, error) {
+		if last != "" && strings.HasPrefix(token, usertoken.Prefix) && !usertoken.WellFormed(token) {
+			return "", errors.New("the token is incomplete")
+		}
 		if err := client.WithToken(token)(new(client.Client)); err != nil { // the option validates the token
 			return "", err
 		}
+		last = token
 		return token, nil
 	})
 	if err != nil {

@@ -64,7 +64,7 @@ func TestConnectFollowsTokenFile(t *testing.T) {
 		t.Chdir(t.TempDir())
 		const missing = "no file"
 		for _, step := range []struct{ content, want string }{
-			{"second\n", "second"}, {"", "second"}, {missing, "second"}, {"two\nlines", "second"}, {"third", "third"},
+			{"second\n", "second"}, {"", "second"}, {missing, "second"}, {"two\nlines", "second"}, {"tnu_half", "second"}, {"third", "third"},
 		} {
 			writeFile(t, path, step.content)
 			if step.content == missing {
@@ -112,6 +112,12 @@ func TestConnectFollowsCAFile(t *testing.T) {
 	explicit := mustConnect(t, node.URL, client.WithTLS(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
 	if _, err := explicit.WhoAmI(ctx); err != nil {
 		t.Errorf("with the node's CA as an option: got %v, want a response", err)
+	}
+
+	source := client.WithTLSSource(func() (*tls.Config, error) { return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil })
+	both := mustConnect(t, node.URL, source, client.WithTLS(&tls.Config{MinVersion: tls.VersionTLS12}))
+	if _, err := both.WhoAmI(ctx); err != nil {
+		t.Errorf("with the node's CA from a source, and then WithTLS: got %v, want a response", err)
 	}
 
 	following := mustConnect(t, node.URL)
