@@ -31,6 +31,21 @@ func (c *Client) awaitsLookup(e *endpoint, tracker *connTracker) bool {
 	return traced && conns == 0 && c.dialer.Unresolved(e.url)
 }
 
+// skipUnresolved cancels an attempt that awaits a look-up, as soon as another endpoint has an address. If the name
+// server is merely slow, the attempt's own look-up ends first, so the call loses no time.
+func (c *Client) skipUnresolved(ctx context.Context, e *endpoint, tracker *connTracker, cancel context.CancelCauseFunc) {
+	if !c.awaitsLookup(e, tracker) {
+		return
+	}
+	for _, other := range c.endpoints.urls() {
+		go func() {
+			if c.dialer.Resolves(ctx, other) && c.awaitsLookup(e, tracker) {
+				cancel(errAttemptTimeout)
+			}
+		}()
+	}
+}
+
 // isUnanswered reports whether a connection failed as it does if packets are dropped or prohibited.
 func isUnanswered(ctx context.Context, err error) bool {
 	if errors.As(err, new(*net.DNSError)) {

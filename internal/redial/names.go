@@ -77,6 +77,12 @@ func (d *Dialer) Unresolved(endpoint string) bool {
 	return started && r.addrs == nil
 }
 
+// Resolves reports whether the endpoint's host is an address, has a remembered one, or gets one from a new look-up.
+func (d *Dialer) Resolves(ctx context.Context, endpoint string) bool {
+	host := hostOf(endpoint)
+	return d.recordOf(host).addrs != nil || d.LookUp(ctx, host) != nil
+}
+
 // hostOf returns the host of a URL or of host:port, or "" if the endpoint is malformed.
 func hostOf(endpoint string) string {
 	if !strings.Contains(endpoint, "://") {
