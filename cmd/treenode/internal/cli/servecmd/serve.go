@@ -246,8 +246,8 @@ func restoreOwnership(owner *cmdutil.Owner, dir string, log hclog.Logger) {
 func runServer(ctx context.Context, c server.Config, exitWhenRemoved bool) error {
 	stop := make(chan struct{})
 	defer close(stop)
+	c.LowMemory = watchMemory(os.DirFS("/"), c.Logger, stop)
 	tuneGC(c.DataDir, stop)
-	c.LowMemory = watchMemory(c.Logger, stop)
 	for _, dir := range []string{c.DataDir, c.AuditDir} {
 		defer restoreOwnership(cmdutil.OwnerOf(dir), dir, c.Logger)
 	}

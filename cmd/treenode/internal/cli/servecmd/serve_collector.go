@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/cluster/datadir"
@@ -80,26 +79,17 @@ func hugePageBytes(heapSize int, limit int64) int {
 var hugePagesOnce sync.Once
 
 // advisedBytes is how much of the heap uses huge pages.
-var advisedBytes atomic.Int64
-
-// limitHugePages ends the use of huge pages if the memory limit has become too low for them.
-func limitHugePages(limit int64) {
-	if advised := int(advisedBytes.Load()); hugePageBytes(advised, limit) < advised {
-		advisedBytes.Store(0)
-		disableHugePages()
-	}
-}
+var advisedBytes int
 
 // tuneGC adjusts the garbage collector until stop is closed. It does nothing if GOGC or GOMEMLIMIT
-// is set. The collector's memory limit does not depend on that; see watchMemory.
+// is set. It must be called after watchMemory, which sets the collector's memory limit in any case.
 func tuneGC(dataDir string, stop <-chan struct{}) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	hugePagesOnce.Do(func() {
-		size := hugePageBytes(expectedHeapSize(dataDir), memoryLimit(os.DirFS("/"))/100*memoryLimitPercent)
-		advisedBytes.Store(int64(size))
-		adviseHugePages(size)
+		advisedBytes = hugePageBytes(expectedHeapSize(dataDir), debug.SetMemoryLimit(-1))
+		adviseHugePages(advisedBytes)
 	})
 	go func() {
 		tick := time.NewTicker(gcTuneInterval)
@@ -113,6 +103,7 @@ func tuneGC(dataDir string, stop <-chan struct{}) {
 				return
 			case <-tick.C:
 			}
+			limitHugePages(advisedBytes, debug.SetMemoryLimit(-1))
 			metrics.Read(heap)
 			live := heap[0].Value.Uint64()
 			if gcDue(live, heap[1].Value.Uint64(), heap[2].Value.Uint64()) {

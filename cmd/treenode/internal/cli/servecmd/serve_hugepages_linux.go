@@ -35,7 +35,9 @@ func adviseHugePages(size int) {
 	debug.FreeOSMemory()
 }
 
-// disableHugePages keeps the kernel from giving this process any more huge pages.
-func disableHugePages() {
-	_ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // fails only if the kernel has no huge pages
+// limitHugePages ends the use of huge pages if the memory limit has become too low for the advised size.
+func limitHugePages(size int, limit int64) {
+	if hugePageBytes(size, limit) < size {
+		_ = unix.Prctl(unix.PR_SET_THP_DISABLE, 1, 0, 0, 0) // fails only if the kernel has no huge pages
+	}
 }

@@ -102,9 +102,8 @@ func TestLoweredLimitEndsHugePages(t *testing.T) {
 		slowtest.Unable(t, "huge pages are not available")
 	}
 	defer unix.Prctl(unix.PR_SET_THP_DISABLE, 0, 0, 0, 0)
-	defer advisedBytes.Store(advisedBytes.Swap(320 << 20))
 	for want, limit := range []int64{1 << 30, 512 << 20} {
-		limitHugePages(limit)
+		limitHugePages(320<<20, limit)
 		if got, err := unix.PrctlRetInt(unix.PR_GET_THP_DISABLE, 0, 0, 0, 0); err != nil || got != want {
 			t.Errorf("with a limit of %d MiB: PR_GET_THP_DISABLE = %d, %v; want %d", limit>>20, got, err, want)
 		}

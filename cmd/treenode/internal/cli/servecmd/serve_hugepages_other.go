@@ -4,4 +4,4 @@ package servecmd
 
 func adviseHugePages(int) {}
 
-func disableHugePages() {}
+func limitHugePages(int, int64) {}

@@ -75,7 +75,7 @@ func TestWarningFollowsChangedLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
-		warning := watchMemoryIn(os.DirFS(root), hclog.NewNullLogger(), stop)
+		warning := watchMemory(os.DirFS(root), hclog.NewNullLogger(), stop)
 		for _, step := range []struct {
 			limit string
 			after time.Duration
