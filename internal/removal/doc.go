@@ -12,5 +12,8 @@
 //
 // If overlapping removals in one change add up to more records than exist, the later operations cost nothing.
 //
+// If the removed providers were created in turn with many others, they can need half as much again as their cost.
+// The margin of memlimit.Free covers that.
+//
 // A trial and a real removal that begin at the same moment both count on the same free memory.
 package removal
