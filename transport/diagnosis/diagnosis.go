@@ -151,12 +151,12 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 		return
 	}
 	if !m.Healthy {
-		start := "start the node on its machine: `systemctl start treenode`"
+		start := "start the node on its machine (with systemd: `systemctl start treenode`)"
 		if fault.ParseConnection(m.ErrorCode, m.Error) != fault.ConnectionRefused { // the process may be hung and not stopped
-			start = "if its machine is up, restart the node there: `systemctl restart treenode`"
+			start = "if its machine is up, restart the node there (with systemd: `systemctl restart treenode`)"
 		}
 		found := "no answer from " + m.Peer + ": " + m.Error
-		fix := start + ". If that does not help, see the problem that it reports, here or in its log (journalctl -u treenode), and check the network to " + m.Peer
+		fix := start + ". If that does not help, see the problem that it reports, here or in its log (with systemd: journalctl -u treenode), and check the network to " + m.Peer
 		if m.Demoted {
 			found, fix = found+"; "+Demotion(m), fix+". If its machine is gone, remove it: `treenode cluster remove "+m.ID+"`"
 		}

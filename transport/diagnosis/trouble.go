@@ -14,10 +14,10 @@ var remedies = map[fault.Code]string{
 	fault.DiskReadOnly:       "the kernel makes a file system read-only after an error (see dmesg): stop the node, unmount the file system, run fsck, mount it, and start the node (see docs/operating/disks.md, \"Full and read-only disks\")",
 	fault.AuditFailed:        "fix the reported problem, or free some space: the node can't run without its audit log, and restarts automatically (see docs/operating/audit.md, \"When it can't be written\")",
 	fault.DiskFull:           "free some space, or enlarge the file system: the node resumes automatically. In its data directory only damaged-*, replaced-by-* and older archives in backups may be deleted: the newest may be your last backup (see docs/operating/disks.md, \"Full and read-only disks\")",
-	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then run `systemctl restart treenode`. If the data is gone, first wait until the other nodes have a leader: the node is rebuilt from them (see docs/operating/disks.md, \"A directory that was deleted\")",
+	fault.DirectoryLost:      "if the data directory was unmounted, mount it. Then restart the node (with systemd: `systemctl restart treenode`). If the data is gone, first wait until the other nodes have a leader: the node is rebuilt from them (see docs/operating/disks.md, \"A directory that was deleted\")",
 	fault.DiskSlow:           "look at dmesg, smartctl and what else writes to that disk; another node leads meanwhile. If it stays slow, " + newDiskAdvice + " (see docs/operating/disks.md, \"Full and read-only disks\")",
 	fault.RolledBack:         "the disk is fine, but an old copy of the node's data was restored. Start any nodes that are down: once they have a leader, this one is rebuilt from them automatically. " + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Directories that were copied\")",
-	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then `systemctl restart treenode`. Its data is intact (see docs/operating/upgrades.md, \"The way back\")",
+	fault.NewerFormat:        "the cluster's log needs a newer version than the one installed: reinstall the newer one, then restart the node (with systemd: `systemctl restart treenode`). Its data is intact (see docs/operating/upgrades.md, \"The way back\")",
 	fault.OnlyCopy:           "this may be the only copy: check the disk with dmesg and smartctl, and restart the node, which checks its files again. If it stays down, stop it and run \"treenode inspect\" on its data directory. If that finds no damage, and this is a single server, run \"treenode recover\". As the last resort, move its data directory aside, and restore the newest archive. Delete nothing: the last archives may be in that directory, below backups (see docs/operating/backup.md, \"The only node is damaged\")",
 	fault.Corrupt:            "leave the node's data directory alone, and start any nodes that are down: once they have a leader, this node is rebuilt from them. Then check its disk with dmesg and smartctl. " + falseDamageAdvice + noIntactNodeAdvice + " (see docs/operating/disks.md, \"Damage\")",
 	fault.DiskHung:           "look at dmesg, the controller and the network to the storage; a restart does not help. The node resumes once the disk responds (see docs/operating/disks.md, \"Full and read-only disks\")",
@@ -36,10 +36,10 @@ var remedies = map[fault.Code]string{
 	fault.JoinBlocked:        "if a join token is missing, create one with `treenode cluster token new` on the other cluster and pass it with --join-token-file. If the node id is taken, choose another --node-id. If the other cluster is newer, upgrade this node first (see docs/operating/troubleshooting.md, \"Two clusters\")",
 	fault.Dissolved:          "start it with --join and the peer address of a node of that cluster (see docs/operating/troubleshooting.md, \"Two clusters\")",
 	fault.PolicyInvalid:      "fix the policy file: the change takes effect within two seconds, without a restart (see docs/operating/policy.md, \"Rules of your own\")",
-	fault.Removed:            "if the removal was intended, turn the node off. Otherwise move its data directory aside once the other nodes have a leader, and it joins again: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operating/operations.md, \"Replace a node\")",
+	fault.Removed:            "if the removal was intended, turn the node off. Otherwise, once the other nodes have a leader, stop it, move its data directory aside and start it, and it joins again. With systemd: `systemctl stop treenode`, `mv /var/lib/treenode /var/lib/treenode.removed`, `systemctl start treenode` (see docs/operating/operations.md, \"Replace a node\")",
 	fault.NoMajority:         "leave all data directories as they are: no state has a majority, and an operator must decide which is right (see docs/operating/disks.md, \"A node that halted\")",
 	fault.Halted:             "report the problem, and keep the node's data. To rebuild the node: " + fault.RebuildAdvice + " (see docs/operating/disks.md, \"A node that halted\")",
-	fault.Killed:             "find out what killed the process: check dmesg (out of memory) and journalctl -u treenode. The node restarts automatically (see docs/operating/disks.md, \"Crash loops\")",
+	fault.Killed:             "find out what killed the process: check dmesg (out of memory) and the node's log (with systemd: journalctl -u treenode). The node restarts automatically (see docs/operating/disks.md, \"Crash loops\")",
 	fault.Crashed:            "keep last-crash.log from the node's data directory and report the crash. The node restarts automatically, with a growing delay (see docs/operating/disks.md, \"Crash loops\")",
 	fault.TransferHung:       "look for an intermittently slow disk or network link (treenode top); the node recovers automatically (see docs/operating/troubleshooting.md)",
 	fault.AddressInUse:       "another process is using the node's port (ss -ltnp): stop that process, and the node starts automatically (see docs/operating/troubleshooting.md)",
@@ -60,7 +60,7 @@ const noIntactNodeAdvice = "If no node has intact data, waiting does not help: c
 // trustAdvice is the last resort for copied directories when too few other members
 // remain. It must be followed on every waiting node, because one alone is not a
 // majority.
-const trustAdvice = "Only if they are lost for good, run this on each node that waits: `systemctl stop treenode`, " +
+const trustAdvice = "Only if they are lost for good, stop each node that waits, mark its data directory as trusted, and start it. With systemd: `systemctl stop treenode`, " +
 	"`treenode trust --data-dir /var/lib/treenode --accept-data-loss`, `systemctl start treenode` (see docs/operating/disks.md, \"Directories that were copied\")"
 
 // HasNothing reports whether a node's message means that its own cluster is empty
@@ -77,7 +77,7 @@ func RemedyFor(trouble string) string { return Remedy("", trouble) }
 // Remedy returns advice for the fault that a node reports. The message counts only if code is empty.
 func Remedy(code, message string) string {
 	c := fault.Parse(code, message)
-	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "see the node's log for details (journalctl -u treenode); docs/operating/troubleshooting.md lists common problems")
+	return cmp.Or(remedies[cmp.Or(sameRemedy[c], c)], "see the node's log for details (with systemd: journalctl -u treenode); docs/operating/troubleshooting.md lists common problems")
 }
 
 // sameRemedy maps a fault to another one with the same fix.

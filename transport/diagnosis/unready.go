@@ -11,7 +11,7 @@ import (
 func reportUnready(m wire.Member, f *Findings) {
 	fix := "if the node is catching up, wait. Otherwise check that there is a leader, and that this node can connect to the leader's peer port"
 	if m.Stalled {
-		fix = "check that large packets reach " + m.Peer + " from the leader (the same MTU on both machines and on the switch), and see the node's log (journalctl -u treenode)"
+		fix = "check that large packets reach " + m.Peer + " from the leader (the same MTU on both machines and on the switch), and see the node's log (with systemd: journalctl -u treenode)"
 	}
 	f.Bad(wire.FindingWarn, "member", m.ID, m.Unready, fix)
 }

@@ -58,9 +58,6 @@ func NewDoctor() *cobra.Command {
 			if dataDir != "" {
 				checkDirectory(dataDir, &f)
 			}
-			if inContainer() {
-				adviseForContainers(f)
-			}
 			err := s.Show(struct {
 				Findings findings `json:"findings"`
 			}{f}, func(out io.Writer) error { return printFindings(out, f) })

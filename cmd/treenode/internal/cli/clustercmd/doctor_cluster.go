@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"net"
 	"net/url"
 	"slices"
@@ -140,10 +139,10 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 	// The probe needs no token, so it also finds a node that cannot verify the caller's.
 	if running, silent := probe.Unready(); found == "" && len(running) > 0 {
 		for _, endpoint := range silent {
-			f.Bad(verdictFail, "endpoint", endpoint, "no answer", cmp.Or(remote.LookupAdvice(endpoint), "start its machine, or the node on it: `systemctl start treenode`"))
+			f.Bad(verdictFail, "endpoint", endpoint, "no answer", cmp.Or(remote.LookupAdvice(endpoint), "start its machine, or the node on it (with systemd: `systemctl start treenode`)"))
 		}
 		found = probe.Cause() + "; a node is running at " + strings.Join(running, ", ") + ", but did not report its status: " + err.Error()
-		fix = "bring back the nodes that do not answer, and see the log of the others (journalctl -u treenode). " +
+		fix = "bring back the nodes that do not answer, and see the log of the others (with systemd: journalctl -u treenode). " +
 			"Without a leader, a node accepts only the tokens that it has stored: try an administrator's"
 		faults := s.Faults(probe)
 		*f = append(*f, faults...)
@@ -153,7 +152,7 @@ func reportNoMembers(ctx context.Context, s *session.Session, all []endpointStat
 	}
 	fix = cmp.Or(s.CredentialHint(probe), fix, remote.LookupAdvice(s.Addresses...))
 	f.Bad(verdictFail, "cluster", "", cmp.Or(found, "no node answers: "+err.Error()),
-		cmp.Or(fix, "check that the nodes are running (systemctl status treenode, which also shows why one has exited), that --endpoint is right, and that no firewall "+
+		cmp.Or(fix, "check that the nodes are running (with systemd: systemctl status treenode, which also shows why one has exited), that --endpoint is right, and that no firewall "+
 			"blocks them"))
 }
 
@@ -240,8 +239,7 @@ func checkCertificates(ctx context.Context, s *session.Session, m wire.Member, f
 	if !ok || len(secured.ConnectionState().PeerCertificates) == 0 {
 		return
 	}
-	first := slices.MinFunc(secured.ConnectionState().PeerCertificates, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	diagnosis.Certificate(m, wire.Certificate{Use: "api", Ends: first.NotAfter}, time.Now(), f)
+	diagnosis.Certificate(m, wire.Certificate{Use: "api", Ends: secured.ConnectionState().PeerCertificates[0].NotAfter}, time.Now(), f)
 }
 
 // expiryMetric matches the metric for a certificate's expiry.
