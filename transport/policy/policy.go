@@ -42,8 +42,6 @@ type ruleSet struct {
 	unknown []string
 	// undefined lists rules that are referenced but not defined.
 	undefined []string
-	// overriddenAliases lists the aliases that the files define.
-	overriddenAliases []string
 }
 
 // New returns the policy for mode. The optional file is YAML that maps rule names to expressions, and
@@ -106,11 +104,12 @@ func compile(d defaults, files []ruleFile) (*ruleSet, error) {
 			if _, known := exprs[r.name]; !known && isAction(r.name) && h.rules[r.name] == nil {
 				h.unknown = append(h.unknown, r.name)
 			}
-			if aliases[r.name] != "" && h.rules[r.name] == nil {
-				h.overriddenAliases = append(h.overriddenAliases, r.name)
-			}
 			h.rules[r.name] = r.check
 		}
+	}
+	usedByFiles := references(slices.Collect(maps.Values(h.rules))...)
+	if h.rules[systemAdminAPI] != nil && !slices.Contains(usedByFiles, systemAdminAPI) {
+		h.unknown = append(h.unknown, systemAdminAPI)
 	}
 	slices.Sort(h.unknown)
 	defer h.findUndefined()
@@ -158,23 +157,6 @@ func references(checks ...check) (names []string) {
 	return names
 }
 
-// UnusedByPlacement returns the shared rules, such as system_admin_api, that the files override although no action
-// of the Placement API depends on them. In earlier releases of Placement, the default rules did.
-func (p *Policy) UnusedByPlacement() []string {
-	h := p.current.Load()
-	if h == nil {
-		return nil
-	}
-	used := map[string]bool{}
-	for queue := slices.Clone(placementActions); len(queue) > 0; queue = queue[1:] {
-		if name := queue[0]; !used[name] {
-			used[name] = true
-			queue = append(queue, references(h.rules[name])...)
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(h.overriddenAliases), func(name string) bool { return used[name] })
-}
-
 // Undefined returns the rules that the files refer to but that are not defined. References to them
 // evaluate to false.
 func (p *Policy) Undefined() []string {
@@ -195,6 +177,7 @@ func Default() *Policy {
 
 // Unknown returns the rules in the files that are named like API actions but match none, because they
 // are misspelled or belong to another release. They have no effect unless another rule refers to them.
+// It also returns system_admin_api if the files define that rule but never refer to it.
 func (p *Policy) Unknown() []string {
 	if h := p.current.Load(); h != nil {
 		return slices.Clone(h.unknown)

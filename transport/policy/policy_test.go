@@ -156,17 +156,17 @@ func TestUnknownRules(t *testing.T) {
 	}
 }
 
-func TestUnusedByPlacement(t *testing.T) {
+func TestOverrideWithoutEffectIsUnknown(t *testing.T) {
 	const system = "system_admin_api: 'role:cloud_admin'\n"
 	for file, want := range map[string][]string{
 		"":     nil,
 		system: {"system_admin_api"},
 		system + "admin_or_service_api: 'not rule:ours'\nours: 'rule:ours or rule:system_admin_api'": nil,
-		"project_reader_api: '!'\nadmin_api: '!'":                                                    {"admin_api"},
+		"project_reader_api: '!'\nadmin_api: '!'":                                                    nil,
 	} {
 		p, err := New(Secure, []byte(file))
-		if got := p.UnusedByPlacement(); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%q: UnusedByPlacement() = %q with the error %v, want %q", file, got, err, want)
+		if got := p.Unknown(); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q: Unknown() = %q with the error %v, want %q", file, got, err, want)
 		}
 	}
 }

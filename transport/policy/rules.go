@@ -54,13 +54,16 @@ var placementActions = []string{
 var aliases = map[string]string{
 	adminAPI:                                 "role:admin",
 	"project_reader_api":                     "role:reader and project_id:%(project_id)s",
-	"system_admin_api":                       "role:admin and system_scope:all",
+	systemAdminAPI:                           "role:admin and system_scope:all",
 	"system_reader_api":                      "role:reader and system_scope:all",
 	"system_or_project_reader":               "rule:system_reader_api or rule:project_reader_api",
 	"service_api":                            "role:service",
 	"admin_or_service_api":                   "role:admin or role:service",
 	"admin_or_project_reader_or_service_api": "role:admin or rule:project_reader_api or role:service",
 }
+
+// systemAdminAPI is an alias that Placement's defaults once used. No default rule refers to it.
+const systemAdminAPI = "system_admin_api"
 
 // adminAPI is the only alias that is unchanged in mode Legacy.
 const adminAPI = "admin_api"

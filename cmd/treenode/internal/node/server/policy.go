@@ -30,9 +30,6 @@ func warnAboutRules(p *policy.Policy, log hclog.Logger) {
 	if undefined := p.Undefined(); len(undefined) > 0 {
 		log.Warn("the policy file refers to undefined rules; requests that depend on them are denied", "rules", undefined)
 	}
-	if unused := p.UnusedByPlacement(); len(unused) > 0 {
-		log.Warn("the policy file overrides rules that have no effect on the Placement API; for that API, override admin_or_service_api or the placement: rules", "rules", unused)
-	}
 }
 
 // policyRejectedGauge returns a gauge that is 1 while the current policy files are
