@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 )
 
 // ReadFile reads a set of keys from a file; see Parse. It must be a regular file
 // that only its owner can access, or belong to root and have mode 0440, as a
 // Kubernetes Secret does. An error names the path but reveals no key material.
 func ReadFile(path string) (_ *Keys, err error) {
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@
 //   - Every poll reads the files and checks their permissions. Sizes and times play no part.
 //   - A change is applied once two consecutive polls have read the same content, because a partly written file
 //     may be valid.
-//   - After a failure, the last good content stays in use, and the reload is retried until it succeeds.
+//   - After a failure, the last good content stays in use, and the reload is retried at every poll until it succeeds.
 //   - A failure is reported once, and again only if both the files and the error change.
 //
 // # Known limits

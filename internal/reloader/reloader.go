@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// retryPolls is the number of polls between two attempts to apply the same content. Parsing can be expensive.
-const retryPolls = 4
+// mismatchPolls is the number of polls for which interdependent files may be invalid without a failure.
+const mismatchPolls = 5
 
 // Version is the state of the files at one poll.
 type Version struct {
@@ -29,7 +29,7 @@ type Reloader struct {
 	// Report, if not nil, gets the results of each Poll.
 	Report func(reloaded bool, err error)
 	// Interdependent is set for files that must match but are replaced one at a time, such as a certificate and
-	// its key. A failure then counts only if the retry fails too.
+	// its key. A failure then counts only once it has lasted for a few polls.
 	Interdependent bool
 
 	failure atomic.Pointer[error]
@@ -75,7 +75,7 @@ func (r *Reloader) poll(force bool) (bool, error) {
 	if current != r.seen {
 		r.seen, r.unchangedPolls = current, 0
 	}
-	if !force && r.unchangedPolls%retryPolls != 1 {
+	if !force && r.unchangedPolls == 0 {
 		return false, nil
 	}
 	changed := current != r.applied
@@ -87,7 +87,7 @@ func (r *Reloader) poll(force bool) (bool, error) {
 		r.failure.Store(nil)
 		return changed, nil
 	}
-	if r.Interdependent && !force && r.unchangedPolls < retryPolls {
+	if r.Interdependent && !force && r.unchangedPolls < mismatchPolls {
 		return false, nil
 	}
 	// The error for the same content can vary, for example if it includes the time.

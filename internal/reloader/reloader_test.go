@@ -58,13 +58,13 @@ func TestUnchangedContentIsRetried(t *testing.T) {
 	f.content = "second"
 	for attempt := range 3 {
 		f.applyErr = fmt.Errorf("attempt %d", attempt)
-		f.pollTimes(retryPolls)
+		f.pollTimes(2)
 	}
 	if want := []string{"attempt 0"}; !slices.Equal(f.reported, want) || f.Failure() == nil {
 		t.Errorf("got the reports %q and the failure %v, want %q and a failure", f.reported, f.Failure(), want)
 	}
 	f.applyErr = nil
-	f.pollTimes(retryPolls)
+	f.pollTimes(2)
 	if f.inUse != "second" || f.Failure() != nil {
 		t.Errorf("%q is in use with the failure %v, want \"second\" without one", f.inUse, f.Failure())
 	}
@@ -75,7 +75,7 @@ func TestDistinctErrorsAreReportedOnce(t *testing.T) {
 	a, b := errors.New("a"), errors.New("b")
 	for i, err := range []error{a, a, b, nil, b} {
 		f.content, f.applyErr = fmt.Sprint(i), err
-		f.pollTimes(3 * retryPolls)
+		f.pollTimes(3)
 	}
 	if want := []string{"a", "b", "b"}; !slices.Equal(f.reported, want) {
 		t.Errorf("got the reports %q, want %q", f.reported, want)
@@ -86,12 +86,12 @@ func TestInterdependentFilesMayMismatchBriefly(t *testing.T) {
 	f := newFakeFile(t)
 	f.Interdependent = true
 	f.content, f.applyErr = "new certificate, old key", errors.New("mismatch")
-	f.pollTimes(1 + retryPolls)
+	f.pollTimes(mismatchPolls)
 	if len(f.reported) > 0 || f.Failure() != nil {
-		t.Errorf("before the retry, got the reports %q and the failure %v, want none", f.reported, f.Failure())
+		t.Errorf("at first, got the reports %q and the failure %v, want none", f.reported, f.Failure())
 	}
 	f.pollTimes(1)
 	if len(f.reported) != 1 || f.Failure() == nil {
-		t.Errorf("after the retry, got the reports %q and the failure %v, want one of each", f.reported, f.Failure())
+		t.Errorf("later, got the reports %q and the failure %v, want one of each", f.reported, f.Failure())
 	}
 }

@@ -12,7 +12,7 @@ import (
 // be group-readable, which is how administrators pass secrets to services and Kubernetes passes them to
 // pods. Errors name the path and never quote the content.
 func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/reloader"
 )
 
 // Client returns the TLS configuration of a client. If ca is set, the CAs in that
@@ -15,7 +16,7 @@ import (
 func Client(ca, cert, key string) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: cipherSuites}
 	if ca != "" {
-		b, err := readFile(ca)
+		b, err := reloader.ReadFile(ca, maxFileBytes)
 		if err != nil {
 			return nil, fmt.Errorf("cacert: %w", err)
 		}
@@ -34,11 +35,11 @@ func Client(ca, cert, key string) (*tls.Config, error) {
 		return config, nil
 	}
 	load := func() (*tls.Certificate, error) {
-		certPEM, err := readFile(cert)
+		certPEM, err := reloader.ReadFile(cert, maxFileBytes)
 		if err != nil {
 			return nil, fmt.Errorf("cert: %w", err)
 		}
-		keyPEM, err := readFile(key)
+		keyPEM, err := reloader.ReadFile(key, maxFileBytes)
 		if err != nil {
 			return nil, fmt.Errorf("key: %w", err)
 		}

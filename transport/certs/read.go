@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"crypto/x509"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 
 	"github.com/treenode/treenode/cluster/input"
@@ -19,23 +17,6 @@ const (
 	blockKey         = "PRIVATE KEY"
 	blockCRL         = "X509 CRL"
 )
-
-// readFile reads a file of at most maxFileBytes.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() //nolint:errcheck // opened for reading only
-	b, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	switch {
-	case err != nil:
-		return nil, err
-	case len(b) > maxFileBytes:
-		return nil, fmt.Errorf("%s: the file is larger than %d bytes", path, maxFileBytes)
-	}
-	return b, nil
-}
 
 // parseAuthorities parses a bundle of one or more CAs.
 func parseAuthorities(path string, b []byte) ([]*x509.Certificate, error) {

@@ -73,7 +73,7 @@ func (w *fileSet[T]) read() (reloader.Version, error) {
 		if f.path == "" {
 			continue
 		}
-		b, err := readFile(f.path)
+		b, err := reloader.ReadFile(f.path, maxFileBytes)
 		if err != nil {
 			return reloader.Version{}, setting.Errorf(f.flag, "%w", err)
 		}

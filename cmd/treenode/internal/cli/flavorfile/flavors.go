@@ -237,18 +237,11 @@ func Open(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flav
 	return func() ([]api.Flavor, error) { return *current.Load(), nil }, r, nil
 }
 
-// readText reads enough of a file, or of standard input if path is "-", to detect that it is too large.
 func readText(cmd *cobra.Command, path string) ([]byte, error) {
-	in := cmd.InOrStdin()
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, fmt.Errorf("cannot read the file: %w", err)
-		}
-		defer f.Close() //nolint:errcheck // opened for reading only
-		in = f
+	if path == "-" {
+		return io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxFileBytes+1))
 	}
-	return io.ReadAll(io.LimitReader(in, maxFileBytes+1))
+	return reloader.ReadFile(path, maxFileBytes)
 }
 
 func parseServerFlavors(path string, text []byte, log hclog.Logger) ([]api.Flavor, error) {

@@ -58,7 +58,7 @@ func NewServe() *cobra.Command {
 			"If the node fails, it restarts within the process; \"treenode cluster status\"\n" +
 			"shows the cause.\n\n" +
 			"SIGTERM and SIGINT transfer leadership, finish open requests, and exit with 0.\n" +
-			"SIGHUP reloads encryption keys and policies.\n\n" +
+			"SIGHUP reloads changed files at once.\n\n" +
 			"The node follows the memory limit of its machine or cgroup, also if that\n" +
 			"changes. If a container can't see its limit, set GOMEMLIMIT to 90% of it.\n" +
 			"GOGC and GOMEMLIMIT override the garbage collector's headroom, but can't raise\n" +

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -267,6 +268,11 @@ func TestReloadOfEveryFile(t *testing.T) {
 					w.expect(t, c, 0, "permission denied")
 				}
 				check(t, os.Chmod(path, 0o600))
+			},
+			"named pipe": func(t *testing.T) {
+				check(t, errors.Join(os.Remove(path), syscall.Mkfifo(path, 0o600)))
+				w.expect(t, c, 0, c.name)
+				put(t, path, c.padded(1))
 			},
 			"gone and back": func(t *testing.T) {
 				check(t, os.Remove(path))
