@@ -43,9 +43,10 @@ var cipherSuites = []uint16{
 type API struct{ files *fileSet[apiState] }
 
 type apiState struct {
-	pair   *tls.Certificate
-	config *tls.Config
-	expiry time.Time
+	pair      *tls.Certificate
+	config    *tls.Config
+	expiry    time.Time
+	clientCAs []*x509.Certificate
 }
 
 func (s apiState) certificate() (*x509.Certificate, time.Time) { return s.pair.Leaf, s.expiry }
@@ -86,14 +87,15 @@ func loadAPI(f APIFiles, c contents) (apiState, error) {
 		SessionTicketsDisabled: true,
 		VerifyConnection:       rejectPeerCerts,
 	}
+	var authorities []*x509.Certificate
 	if f.ClientCA != "" {
-		authorities, err := parseAuthorities(f.ClientCA, c[2])
+		authorities, err = parseAuthorities(f.ClientCA, c[2])
 		if err != nil {
 			return apiState{}, setting.Errorf(flagTLSClientCA, "%w", err)
 		}
 		config.ClientCAs, config.ClientAuth = poolOf(authorities), tls.VerifyClientCertIfGiven
 	}
-	return apiState{pair, config, expiryAmong(pair.Leaf, pair.Certificate[1:])}, nil
+	return apiState{pair, config, expiryAmong(pair.Leaf, pair.Certificate[1:]), authorities}, nil
 }
 
 // expiryAmong returns when c or a CA above it expires, as far as the chain has those CAs. It ignores
@@ -144,6 +146,13 @@ func (a *API) Watch(ctx context.Context, every time.Duration) { a.files.Watch(ct
 
 // Reloader returns the reloader of the files.
 func (a *API) Reloader() *reloader.Reloader { return &a.files.Reloader }
+
+// Trusts reports whether one of a connected client's verified chains still ends at a current client CA.
+func (a *API) Trusts(chains [][]*x509.Certificate) bool {
+	return slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool {
+		return slices.ContainsFunc(a.files.value().clientCAs, chain[len(chain)-1].Equal)
+	})
+}
 
 // Covers returns nil if the certificate is valid for a host name or address.
 func (a *API) Covers(host string) error { return a.files.value().pair.Leaf.VerifyHostname(host) }

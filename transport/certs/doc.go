@@ -34,5 +34,6 @@
 //     refused, and not ignored, after its CA has been replaced by one of the same name.
 //   - Loading a certificate outside its validity period is not an error, because
 //     the clock may be wrong at boot. It is logged, and the remote side rejects it.
+//   - A client's request that is under way, such as a watch, outlasts the removal of its CA.
 //   - There is no OCSP. Revocation lists apply only to peers.
 package certs

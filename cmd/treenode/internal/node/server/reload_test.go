@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
@@ -289,6 +290,36 @@ func TestReloadOfEveryFile(t *testing.T) {
 				w.expect(t, c, 1, "")
 			})
 		}
+	}
+}
+
+// A client can't keep the rights of its certificate by keeping its connection open.
+func TestRemovedClientCAEndsOpenConnections(t *testing.T) {
+	slowtest.Skip(t)
+	c := startSecure(t, 1)
+	s, next := c.servers[0], newAuthority(t)
+	pair := loadPair(t, c.api.must(c.api.NewClient("ops", nil, time.Now().Add(time.Hour))))
+	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.URL(), "https://"), &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}})
+	check(t, err)
+	defer conn.Close()
+	check(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+	responses := bufio.NewReader(conn)
+	get := func() error {
+		fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")
+		resp, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	}
+	check(t, get())
+	put(t, c.configs[0].TLS.ClientCA, slices.Concat(next.pair.Cert, c.api.pair.Cert))
+	s.Reload()
+	check(t, get())
+	put(t, c.configs[0].TLS.ClientCA, next.pair.Cert)
+	s.Reload()
+	if get() == nil {
+		t.Error("got a response after the client's CA was removed, want a closed connection")
 	}
 }
 

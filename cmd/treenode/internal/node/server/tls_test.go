@@ -273,7 +273,7 @@ func TestHandlersSeeTLS(t *testing.T) {
 	seen := make(chan *tls.ConnectionState, 10)
 	s := &http.Server{ConnContext: withTLSState, ReadHeaderTimeout: testTimeout, Handler: withTLS(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		seen <- r.TLS
-	}))}
+	}), tlsCerts)}
 	defer s.Close()
 	go s.Serve(bareanswer.Install(s, l, func(*http.Request) http.Handler { return s.Handler }))
 	addr := l.Addr().String()
