@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/client"
@@ -34,18 +33,17 @@ func Connect(endpoints []string, options ...client.Option) (*client.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	options = slices.Concat(fromEnv, options)
 	if len(endpoints) == 0 {
-		return newStoredClient(fromEnv == nil, options)
+		return newStoredClient(fromEnv == nil, append(fromEnv, options...))
 	}
 	if os.Getenv("TREENODE_CACERT") != "" {
 		current, err := followFile("TREENODE_CACERT", func(ca string) (*tls.Config, error) { return Login{CA: ca}.TLSConfig() })
 		if err != nil {
 			return nil, err
 		}
-		options = append(options, client.WithDefaultTLSSource(func() (*tls.Config, error) { return current(), nil }))
+		fromEnv = append(fromEnv, client.WithTLSSource(func() (*tls.Config, error) { return current(), nil }))
 	}
-	return client.New(endpoints, options...)
+	return client.New(endpoints, append(fromEnv, options...)...)
 }
 
 // tokenFromEnv returns the option for the token that the environment gives, or nil if it gives none.

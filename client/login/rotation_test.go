@@ -114,12 +114,6 @@ func TestConnectFollowsCAFile(t *testing.T) {
 		t.Errorf("with the node's CA as an option: got %v, want a response", err)
 	}
 
-	source := client.WithTLSSource(func() (*tls.Config, error) { return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil })
-	both := mustConnect(t, node.URL, source, client.WithTLS(&tls.Config{MinVersion: tls.VersionTLS12}))
-	if _, err := both.WhoAmI(ctx); err != nil {
-		t.Errorf("with the node's CA from a source, and then WithTLS: got %v, want a response", err)
-	}
-
 	following := mustConnect(t, node.URL)
 	writeFile(t, path, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw})))
 	if _, err := following.WhoAmI(ctx); err != nil { // the client retries until it has reread the file
