@@ -86,7 +86,7 @@ func (b tab) fitsPhone(name string) {
 func TestCrowdedLab(t *testing.T) {
 	l := newLab(t)
 	b := l.openJobs(l.admin)
-	b.sees("No job waits")
+	b.sees("No job is waiting")
 	b.do(chromedp.Click(`//nav/a[text()="Status"]`))
 	l.addCrowd(b)
 	b.becomes(`[...document.querySelectorAll('.waiting tbody tr')].map((e) => e.cells[0].textContent + ' ' + e.cells[1].textContent).join()`, "1 ida,2 eva,72 zoe")

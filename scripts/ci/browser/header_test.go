@@ -37,6 +37,18 @@ func TestHeaderOfRoleUser(t *testing.T) {
 	b.becomes(`String(document.getElementById('health').hidden)`, "true")
 }
 
+// When a token ends and somebody else signs in, the page drops what the former user has read.
+func TestAnotherUserSignsIn(t *testing.T) {
+	l := newLab(t)
+	l.populate(provider("first", "", "VCPU", 4))
+	w := openWindow(t, l.url+"/ui/#/changes")
+	w.signIn(l.admin)
+	w.sees("root Sign out", "new provider first")
+	w.run(`sessionStorage.setItem('treenode-token', 'revoked')`)
+	w.signIn(l.user)
+	w.sees("eva Sign out", "Your role may not read earlier changes", "No changes yet")
+}
+
 // The time that a user takes to sign in is not load on the node, and must not slow the refreshes.
 func TestSlowSignIn(t *testing.T) {
 	l := newLab(t)

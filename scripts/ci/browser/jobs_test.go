@@ -97,7 +97,7 @@ func (l lab) openJobs(token string) tab {
 func TestJobsAsUser(t *testing.T) {
 	l := newLab(t)
 	b := l.openJobs(l.user)
-	b.sees("No job waits, runs or has ended in the last day")
+	b.sees("No job is waiting or running, and none has ended in the last day")
 	l.addJobs()
 	b.sees("250 jobs", "238 done", "8 failed", "1 timeout", "2 running", "1 waiting", "gpu-1", "gpu-2", "47m", "canceled by root", "<i>why</i>")
 	b.becomes(jobNames, jobMarkup+",lr-sweep,python plot.py")
@@ -149,7 +149,7 @@ func TestJobsAsAdministrator(t *testing.T) {
 	b.do(chromedp.Click(`//nav/a[text()="All"]`))
 	b.sees("250 jobs")
 	b.do(chromedp.Click(`//nav/a[text()="Mine"]`))
-	b.sees("yours", "No job waits")
+	b.sees("yours", "No job is waiting")
 }
 
 // Without users, the tab shows everybody's jobs. It goes on after the leader was killed.
@@ -211,5 +211,5 @@ func TestJobsWithoutRecords(t *testing.T) {
 	b.do(chromedp.Navigate(proxy.URL + "/ui/#/jobs"))
 	b.sees("format level 11", "Upgrade all nodes")
 	upgraded.Store(true)
-	b.sees("No job waits")
+	b.sees("No job is waiting")
 }

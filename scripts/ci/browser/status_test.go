@@ -132,6 +132,7 @@ func (l lab) addHost(n int) {
 	l.send("POST", "txn", object{"ops": ops})
 	if n == 2 {
 		l.send("PUT", "providers/gpu-3-gpu-4/cordon", object{"reason": "treenode agent: in use without a claim by bob (pid 4242, python)"})
+		l.send("PUT", "providers/gpu-3-gpu-5/cordon", object{"reason": "treenode agent: in use without a claim by an unknown user (pid 0, memory over half full)"})
 		l.send("PUT", "providers/gpu-3-gpu-7/cordon", object{"reason": "fan broken"})
 		samples = append(samples, object{"provider": uuidOf(1, n, 4), "memory_mib": 12 << 10, "utilization": 0})
 	}
@@ -204,6 +205,7 @@ func TestStatusAsUser(t *testing.T) {
 		l.addHost(n)
 		if n == 3 {
 			b.sees("on 4 hosts", "python (pid 4242)", "no claim", "fan broken", "12 GiB, 0%")
+			b.becomes(`[...document.querySelectorAll('.gpu.unclaimed .command')].map((e) => e.textContent).join()`, "python (pid 4242),memory over half full")
 			b.chartShows("7", "ann,eva,li,omar")
 			for i := range 24 {
 				l.enqueue(sweepJob(i), 8)

@@ -370,6 +370,7 @@ func TestTreesLimitRefreshes(t *testing.T) {
 	l := newLab(t)
 	b := l.visit(l.user, "#/trees")
 	b.sees("Nothing here yet")
+	b.do(chromedp.WaitNotVisible(chromedp.CSS(`[data-needs=cluster]`))) // the header has made its requests
 	// Each change follows the previous refresh at once.
 	for n := 1; n <= 3; n++ {
 		l.populate(object{"name": fmt.Sprint("host-", n)})

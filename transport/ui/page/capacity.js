@@ -180,7 +180,7 @@ function mapOf(signal) {
     hover: (at) => {
       canvas.classList.toggle('over', Boolean(at));
       const what = at?.cell ? { ...at.cell, name: at.cell.device } : at?.item || at?.group;
-      tip.replaceChildren(...(what ? [h('bdi', {}, what.name), `: ${amount(chosen.class, what.free)} free of ${amount(chosen.class, what.all)}, ${percent(what.used, what.all)} taken`
+      tip.replaceChildren(...(what ? [h('bdi', {}, what.name), `: ${amount(chosen.class, what.free)} of ${amount(chosen.class, what.all)} free, ${percent(what.used, what.all)} taken`
         + (what.providers > 1 ? `, ${plural(what.providers, 'provider')}` : ''), what.holders?.length ? [' by ', h('bdi', {}, what.holders.map(nameOf).join(', '))] : '', what.out ? [', ', ...causeOf(what.out, what.name)] : ''].flat() : [legend]));
     },
   });

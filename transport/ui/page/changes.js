@@ -69,7 +69,7 @@ function row(c) {
   const targets = (c.targets || []).map((t) => t.replace(/^\w+:/, ''));
   return [
     c.time ? ago(c.time) : '', c.user || '–',
-    [c.outcome && c.outcome !== 'applied' ? h('div', { class: 'refused' }, `refused: ${c.outcome.replaceAll('_', ' ')}`) : null,
+    [c.outcome && c.outcome !== 'applied' ? h('div', { class: 'refused' }, `rejected: ${c.outcome.replaceAll('_', ' ')}`) : null,
       lines.length ? lines.slice(0, 8).map((line) => line()) : `${(c.ops || [c.kind]).join(', ').replaceAll('_', ' ')} ${targets.slice(0, 3).join(', ')}`,
       lines.length ? null : targets.length > 3 ? ` and ${number(targets.length - 3 + (c.more_targets || 0))} more` : null,
       lines.length && more > 0 ? h('div', { class: 'hint' }, `and ${plural(more, 'more change')}`) : null],
@@ -107,7 +107,7 @@ function othersOf(changes) {
     const named = { provider: 'provider', class_name: 'resource class', trait_name: 'trait' }[v.kind];
     const name = v.after ?? v.before;
     if (named && (v.field || 'name') === 'name' && !(v.before && v.after)) {
-      return h('div', {}, v.after ? `new ${named} ` : `${named} `, h('b', {}, v.kind === 'provider' && v.after ? providerLink(name) : name), v.after ? '' : ' is removed');
+      return h('div', {}, v.after ? `new ${named} ` : `${named} `, h('b', {}, v.kind === 'provider' && v.after ? providerLink(name) : name), v.after ? '' : ' was removed');
     }
     if (v.kind === 'cordon') {
       return h('div', {}, providerLink(v.name || v.provider), v.after ? [' is out of service: ', h('b', {}, v.after)] : ' is back in service');

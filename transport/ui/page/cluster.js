@@ -4,8 +4,6 @@ import { h, ago, number, plural, table, update } from './dom.js';
 import { ask, tell } from './api.js';
 import { keep } from './refresh.js';
 
-const apis = new Map(); // of members, as they told them: one that is down is asked on its own page
-
 const again = 3000; // milliseconds between two looks
 
 export async function draw(place, parameters, signal) {
@@ -21,8 +19,7 @@ export async function draw(place, parameters, signal) {
 }
 
 function parts(c) {
-  const members = (c.members || []).map((m) => ({ ...m, api: m.api || apis.get(m.raft_id) })), findings = c.findings || [];
-  for (const m of members) apis.set(m.raft_id, m.api);
+  const members = c.members || [], findings = c.findings || [];
   const wrong = findings.filter((f) => f.verdict !== 'ok');
   const ahead = Math.max(c.commit, ...members.map((m) => m.applied));
   const verdict = c.state === 'down' ? `${c.node_id} is down, and cannot check the other members` : wrong.length ? `${plural(wrong.length, 'problem')} found` : members.length > 1 ? `All ${members.length} members are healthy` : 'The only member is healthy';

@@ -187,5 +187,5 @@ async function unmet(signal) {
     questions.slice(0, shown).map((q) => h('details', {},
       h('summary', {}, new Date(q.at).toLocaleString(), ' ', h('code', {}, q.query)),
       h('p', { class: 'hint' }, q.global_request || q.request),
-      q.explanation ? why(q.explanation) : 'Not explained.')));
+      q.explanation ? why(q.explanation) : 'No explanation is available.')));
 }

@@ -21,13 +21,16 @@ const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (docume
 
 /** runHeader keeps the header up to date for as long as the page is open. */
 export function runHeader() {
-  let token = '', identity = '', checkAt = 0;
+  let token = '', user = '', identity = '', checkAt = 0;
   let showsCluster = true;
   element('sign-out').onclick = signOut;
   return keep(async (signal) => {
     try {
       if (token !== currentToken() || performance.now() >= checkAt) {
         const caller = await ask('whoami', { signal });
+        // A view may still show what only the former user may read.
+        if (user && caller.user !== user) return location.reload();
+        user = caller.user;
         token = currentToken();
         showUser(caller);
         if (JSON.stringify(caller) !== identity) showsCluster = await showTabs(caller, signal);

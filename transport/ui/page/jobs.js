@@ -69,7 +69,7 @@ const needsUpgrade = (error) => h('p', { class: 'trouble' }, `There are no recor
   link('status', {}, 'Status'), ' shows what waits and runs.');
 
 const nothing = ({ id, name, state, days }) => h('p', {}, id || name || state ? 'No job matches.'
-  : [`No job waits, runs or has ended in the last ${days ? days + ' days' : 'day'}. `, h('code', {}, 'treenode submit -- COMMAND'), ' starts one.']);
+  : [`No job is waiting or running, and none has ended in the last ${days ? days + ' days' : 'day'}. `, h('code', {}, 'treenode submit -- COMMAND'), ' starts one.']);
 
 const count = (states, wanted = Object.keys(marks)) => sum(wanted.map((state) => states[state] || 0));
 

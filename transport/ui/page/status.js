@@ -76,7 +76,7 @@ function notes(status, query) {
   return [
     status.leader_error && h('p', { class: 'trouble' }, status.stale ? 'This may be out of date. ' : '', `The waiting list and the GPUs' load are missing: ${status.leader_error}.`),
     status.omitted_hosts && h('p', { class: 'hint' }, `These are the first ${status.hosts.length} of ${plural(status.summary.hosts, 'host')}. Enter a host, a rack or a pattern to see others.`),
-    ...(status.unclaimed || []).map(({ host, holder }) => h('p', { class: 'trouble' }, `A job of ${holder.user || 'an unknown user'} runs on ${host} without a claim: `, h('bdi', {}, processLabel(holder)))),
+    ...(status.unclaimed || []).map(({ host, holder }) => h('p', { class: 'trouble' }, `${host} is in use without a claim by ${holder.user || 'an unknown user'}: `, h('bdi', {}, processLabel(holder)))),
     !status.hosts.length && h('p', {}, filtered ? 'No GPU matches.' : ['There are no GPUs yet. ', h('code', {}, 'treenode agent'), ' publishes those of a host.']),
   ];
 }
@@ -109,7 +109,7 @@ function tile(g, now, to) {
     h('div', { class: 'command', title: command }, claimed ? link('projects', { consumer: holder.consumer }, command || 'claim') : h('bdi', {}, command)),
     h('div', { class: 'ends' }, ends),
     holder.idle_stop_at && line('div', 'reason', `idle: stops in ${duration(Math.max(60000, new Date(holder.idle_stop_at) - now))}`),
-    holder.idle_spared && line('div', 'reason', 'beyond the idle limit, but spared: ' + holder.idle_spared),
+    holder.idle_spared && line('div', 'reason', 'over the idle limit, but not stopped: ' + holder.idle_spared),
     (g.unclaimed || []).map((other) => line('div', 'reason', `also, without a claim: ${other.user || 'unknown'}, ${processLabel(other)}`)),
     g.reason && line('div', 'reason', 'out of service: ' + g.reason),
     g.usage && load(g, now));
@@ -120,7 +120,8 @@ const line = (element, cls, text) => h(element, { class: cls, title: text }, tex
 
 const label = ({ name, command }) => (name && command ? `${command} [${name}]` : command || name || '');
 
-const processLabel = (holder) => `${label(holder) || 'process'} (pid ${holder.pid})`;
+// A GPU whose memory is over half full has a holder without a pid.
+const processLabel = (holder) => (label(holder) || 'process') + (holder.pid ? ` (pid ${holder.pid})` : '');
 
 function load({ usage, memory_mib: total }, now) {
   const memory = usage.memory_mib < 1024 ? `${usage.memory_mib} MiB` : `${Math.round(usage.memory_mib / 1024)} GiB`;

@@ -60,7 +60,7 @@ function show(place, report, days, parameters) {
     all.length === 0 ? h('p', {}, 'No GPUs are recorded in this period.') : [
       chart(series.weeks),
       figures('Model', all.map((m) => [name(m), m.total])),
-      h('details', {}, h('summary', {}, 'The figures of each week'), figures('Week', series.weeks.map((w) => [day(w.since), w]))),
+      h('details', {}, h('summary', {}, 'Figures by week'), figures('Week', series.weeks.map((w) => [day(w.since), w]))),
     ],
     h('p', { class: 'hint' }, notes(report)));
   // The security policy forbids the attribute "style", but not this.

@@ -9,7 +9,7 @@ export function why(e, place = 'tree') {
   const places = (n) => plural(n, place);
   const verdicts = [[e.taken, 'taken'], [e.out_of_service, 'out of service'], [e.never, 'could never fit it']].filter(([n]) => n);
   const helps = e.conditions.flatMap((c) => [
-    c.lower_trees ? `${c.detail} ${amount(c.detail, c.lower)} in place of ${amount(c.detail, c.amount)}: ${places(c.lower_trees)}` : null,
+    c.lower_trees ? `${c.detail} ${amount(c.detail, c.lower)} instead of ${amount(c.detail, c.amount)}: ${places(c.lower_trees)}` : null,
     c.without ? `without "${conditionOf(c)}": ${places(c.without)}` : null,
   ]).filter(Boolean);
   return [
@@ -20,7 +20,7 @@ export function why(e, place = 'tree') {
       providerLink(m.name), m.lacks.map((l, i) => [i ? '; ' : '', ...lackOf(l, m, e.conditions[l.condition])]), m.lacks.map((l) => heldOf(l, e.conditions[l.condition])),
     ])) : '',
     e.elsewhere ? h('p', {}, `It fits on ${places(e.elsewhere)} elsewhere.`) : '',
-    e.apart ? h('p', {}, `It fits in ${plural(e.apart, 'tree')} if it need not be on one ${place}.`) : '',
+    e.apart ? h('p', {}, `It fits in ${plural(e.apart, 'tree')} if it may span several ${place}s.`) : '',
     helps.length ? h('div', {}, h('h3', {}, 'One of these changes is enough'), h('ul', {}, helps.map((t) => h('li', {}, t)))) : '',
     conditions(e, place),
   ];
@@ -31,9 +31,9 @@ function conditions(e, place) {
   const end = e.conditions.findIndex((c) => c.trees === 0);
   const counted = end < 0 ? e.conditions : e.conditions.slice(0, end + 1);
   const rest = e.conditions.slice(counted.length).filter((c) => c.kind !== 'together');
-  return h('details', {}, h('summary', {}, 'What each condition leaves'),
+  return h('details', {}, h('summary', {}, 'Matches after each condition'),
     table(['Condition', `>${place[0].toUpperCase()}${place.slice(1)}s left`, '>Providers left'], counted.map((c) => [conditionOf(c), c.trees, c.kind === 'together' ? '' : c.providers])),
-    rest.length ? h('p', { class: 'hint' }, `That leaves nothing for ${rest.map(conditionOf).join(', ')}.`) : '');
+    rest.length ? h('p', { class: 'hint' }, `Nothing is left to check for ${rest.map(conditionOf).join(', ')}.`) : '');
 }
 
 function conditionOf(c) {
