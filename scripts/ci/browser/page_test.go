@@ -261,7 +261,8 @@ func TestLogin(t *testing.T) {
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token`), narrow+"\r"))
 	b.sees("the policy does not allow")
 	b.do(chromedp.Click(`//button[text()="Use another token"]`), chromedp.SendKeys(chromedp.CSS(`#token`), token+"\r"))
-	b.sees("ann Sign out", "the cluster has only one voter, so it stops if that node fails")
+	// The page reloads for the new user. Its tabs move until the header shows the cluster.
+	b.sees("ann Sign out", "1 of 1 node", "the cluster has only one voter, so it stops if that node fails")
 	b.do(chromedp.Click(`//nav/a[text()="Capacity"]`))
 	b.sees("Nothing here yet")
 	b.do(chromedp.Evaluate[chromedp.Void](`sessionStorage.setItem('treenode-token', 'ended')`), chromedp.Click(`//nav/a[text()="Projects"]`))
