@@ -85,6 +85,31 @@ func TestUserChangesOnlyOwnClaims(t *testing.T) {
 	}
 }
 
+func TestJobOfAnotherUserIsProtectedAnywhereInAList(t *testing.T) {
+	const mine, others, unknown JobID = 1, 2, 3
+	s := mustApply(t, sample(t).WithRules(RulesNewest), claimAs("ml", "eva", 110, 1), lease(110, 60),
+		SubmitJob{Job: JobSpec{ID: mine, Project: "ml", User: "eva"}}, SubmitJob{Job: JobSpec{ID: others, Project: "web", User: "bob"}})
+	eva := &Caller{User: "eva", Project: "ml", Action: WriteOwnClaims}
+	for at := range 3 {
+		cancel := CancelJobs{By: "eva", Jobs: slices.Insert([]JobID{mine, unknown}, at, others)}
+		wantForbiddenAnywhere(t, s, eva, lease(110, 30), cancel)
+		wantForbiddenAnywhere(t, s, eva, lease(110, 30), InterruptJobs(cancel))
+	}
+}
+
+func TestCordonKeepsUsersOutAtAnyDepth(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), create(91, "row", ""), create(92, "rack", "row"), create(93, "h", "rack"),
+		create(94, "h_gpu0", "h"), setInventories("h_gpu0", inv("PGPU", 1)), claimAs("ml", "eva", 110, 1), lease(110, 60))
+	eva, claim := &Caller{User: "eva", Project: "ml", Action: WriteOwnClaims}, claimAs("ml", "eva", 111, 1)
+	claim.Consumers[0].Allocations = append(claim.Consumers[0].Allocations, alloc("h_gpu0", "PGPU", 1))
+	if _, got := applyChecked(t, s, Txn{Ops: []Op{claim, lease(111, 60)}, Caller: eva}); got != 0 {
+		t.Errorf("without a cordon: got %v, want success", got)
+	}
+	for _, name := range []string{"h_gpu0", "h", "rack", "row"} {
+		wantForbiddenAnywhere(t, mustApply(t, s, CordonProvider{Provider: ByName(name)}), eva, lease(110, 30), claim, lease(111, 60))
+	}
+}
+
 // A conflict would tell the caller about what the precondition names.
 func TestPreconditionNeedsRights(t *testing.T) {
 	s := mustApply(t, sample(t).WithRules(RulesNewest), claimAs("ml", "eva", 110, 1), lease(110, 60))

@@ -56,13 +56,14 @@ func TestRecordNamesItsGPUs(t *testing.T) {
 }
 
 func TestMissingRecordOfRetryMarksTheOldJob(t *testing.T) {
-	start, end := startTrain, endTrain(JobDone)
-	start.Job.Fields = train.Fields.With(FieldRetryOf, "00000001")
-	end.Job = start.Job
-	for user, want := range map[string]JobID{train.User: train.ID, "other": 0} {
+	consumer, retry := UUID{3: 2}, train // train's own ID is 0, which in RetriedAs means no retry
+	retry.ID, retry.Fields = JobOf(consumer), train.Fields.With(FieldRetryOf, "00000001")
+	claim := claimAs(train.Project, train.User, absent, 1)
+	claim.Consumers[0].Consumer = consumer
+	for user, want := range map[string]JobID{train.User: 2, "other": 0} {
 		failure := EndJob{Job: JobSpec{ID: 1, Project: train.Project, User: user}, State: JobFailed, ExitCode: 1}
-		restored := mustApply(t, sample(t).WithRules(RulesEighth), append(leasedJob(), failure)...)
-		for _, op := range []Op{start, end} {
+		restored := mustApply(t, sample(t).WithRules(RulesEighth), claim, SetHold{Consumer: consumer, Lease: 30}, failure)
+		for _, op := range []Op{StartJob{retry, consumer, "host"}, EndJob{Job: retry, Consumer: consumer, Machine: "host", State: JobDone}} {
 			old, _ := mustApply(t, restored, op).Job(1)
 			equal(t, "after "+op.Kind()+", the retry of the job of "+user, old.RetriedAs, want)
 		}

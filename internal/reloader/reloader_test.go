@@ -53,6 +53,17 @@ func TestValidPartOfFileIsNotApplied(t *testing.T) {
 	}
 }
 
+// An administrator may undo a change, for example by removing a token that they have just added.
+func TestEarlierContentIsAppliedAgain(t *testing.T) {
+	f := newFakeFile(t)
+	for _, f.content = range []string{"second", "first", "second"} {
+		f.pollTimes(2)
+		if f.inUse != f.content {
+			t.Errorf("%q is in use, want %q", f.inUse, f.content)
+		}
+	}
+}
+
 func TestUnchangedContentIsRetried(t *testing.T) {
 	f := newFakeFile(t)
 	f.content = "second"

@@ -108,6 +108,7 @@ func TestCRLOfUntrustedCA(t *testing.T) {
 	}{
 		{"both lists", slices.Concat(revocationList(t, former), revocationList(t, ca, stolen)), true},
 		{"only the untrusted list", revocationList(t, former), true},
+		{"the untrusted list twice", slices.Concat(revocationList(t, former), revocationList(t, former)), true},
 		{"only the trusted list", revocationList(t, ca, stolen), false},
 	} {
 		write(t, files.CRL, step.lists)

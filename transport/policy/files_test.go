@@ -145,3 +145,19 @@ func TestReload(t *testing.T) {
 		t.Errorf("looking now: taken %v, error %v, %s may", reloaded, err, allowedRoles(p))
 	}
 }
+
+// Kubernetes mounts each file as a link. If links were skipped, the wider default rules would apply.
+func TestLinkInDirectoryIsRead(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string]string{"..data/rules.yaml": ruleForRole("b")})
+	if err := os.Symlink("..data/rules.yaml", filepath.Join(dir, "rules.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	p, err := Load(Open, Files{Dirs: []string{dir}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := allowedRoles(p); got != "b" {
+		t.Errorf("got the allowed roles %q, want only b", got)
+	}
+}

@@ -44,6 +44,26 @@ func TestCancelAbsentClientByID(t *testing.T) {
 	})
 }
 
+// A client that has missed the first response returns with the ticket that it has made itself.
+func TestCancellationReachesClientWithoutIssuedTicket(t *testing.T) {
+	for _, absence := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			holder, _, bob := line(t, 4, 4)
+			cleo := &visitor{rig: bob.rig, user: "cleo", job: "0000000a", gpus: 4}
+			first := cleo.request().Ticket.String()
+			cleo.ticket = first
+			cleo.want(false, "on a full machine")
+			stay(absence, bob)
+			if item, err := bob.queue.Cancel(t.Context(), Cancellation{ID: cleo.job, By: cleo.user}); err != nil || item == nil {
+				t.Fatalf("got %+v, %v, want a claim", item, err)
+			}
+			holder.release()
+			cleo.ticket = first
+			cleo.wantCanceled()
+		})
+	}
+}
+
 func TestCancelJobThatWaitsTwice(t *testing.T) {
 	const job = "0000000a"
 	for name, absence := range map[string]time.Duration{"in the queue": 0, "with a place": time.Minute} {

@@ -95,11 +95,13 @@ func TestTryLockTakesAllOrNone(t *testing.T) {
 	d := newDir(t)
 	open(t, d, exclusiveCard)
 	other := []Device{{Provider: hostUUID, Amount: 1, Capacity: 1}}
-	if _, locked := open(t, d, append(other, exclusiveCard...)); locked {
-		t.Fatal("a lock has two holders")
-	}
-	if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
-		t.Errorf("the free lock was kept: %v, %v", busy, err)
+	for _, devices := range [][]Device{{other[0], exclusiveCard[0]}, {exclusiveCard[0], other[0]}} {
+		if _, locked := open(t, d, devices); locked {
+			t.Fatalf("got the locks of %v, want none because one has a holder", devices)
+		}
+		if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
+			t.Errorf("the free lock was kept: %v, %v", busy, err)
+		}
 	}
 }
 

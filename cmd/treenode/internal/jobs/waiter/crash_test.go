@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,6 +44,8 @@ type site struct {
 	dir, work string
 	// loseReplies makes the machine start jobs without telling the waiter.
 	loseReplies bool
+	// crowded makes a new waiter park every job, until makeRoom is called.
+	crowded bool
 
 	// mu is held for each step of a waiter, so that a waiter does nothing after its death.
 	mu      sync.Mutex
@@ -138,8 +141,12 @@ func (s *site) revive() *testWaiter {
 		EndsAtLogout: func(context.Context) bool { return false },
 		WaitingText:  func(wire.Waiting) string { return "waits" },
 	}
+	w.server = newServer(Dir(s.dir), system)
+	if s.crowded {
+		w.server.queued[""] = maxQueued
+	}
 	go func() {
-		err := Serve(w.ctx, Dir(s.dir), system, w)
+		err := w.server.run(w.ctx, w)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if err != nil && w.ctx.Err() == nil {
@@ -224,9 +231,25 @@ func (s *site) wantStarts(labels ...string) {
 	}
 }
 
+// wantNoSecondStart checks that no job has started twice, and that the order of each started job keeps a retry from repeating it.
+func (s *site) wantNoSecondStart() {
+	s.t.Helper()
+	for label, n := range s.starts {
+		if n > 1 {
+			s.t.Errorf("%s has started %d times, want at most once", label, n)
+		}
+		if id, isWholeJob := strings.CutPrefix(label, "job "); isWholeJob {
+			if o := Dir(s.dir).find(id); o == nil || !o.MayHaveStarted() {
+				s.t.Errorf("%s: got the order %+v, want one that shows the start", label, o)
+			}
+		}
+	}
+}
+
 // testWaiter is the process of one waiter. It implements Disk, Listener, dispatch.Processes and http.RoundTripper.
 type testWaiter struct {
 	*site
+	server *server
 	ctx    context.Context
 	cancel context.CancelFunc
 	calls  chan net.Conn
@@ -409,11 +432,7 @@ func TestJobStartsAtMostOnceAfterRestoreAtAnyStep(t *testing.T) {
 					s.t.Errorf("got %v from the submission, want success", err)
 				}
 				s.settle()
-				for label, n := range s.starts {
-					if n > 1 {
-						s.t.Errorf("%s has started %d times, want at most once", label, n)
-					}
-				}
+				s.wantNoSecondStart()
 			})
 		})
 	}
@@ -428,10 +447,7 @@ func TestJobsOfFailedSubmissionNeverStart(t *testing.T) {
 				s.t.Errorf("got %v from the submission, want %v", err, errPrint)
 			}
 			s.settle()
-			list, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{States: []string{wire.JobWaiting}}})
-			if err != nil || len(list.Jobs) > 0 {
-				s.t.Errorf("got the waiting jobs %+v and the error %v, want neither", list.Jobs, err)
-			}
+			s.wantWaitingRecords()
 			s.kill((*site).cutPower)
 			s.restore()
 			s.settle()
