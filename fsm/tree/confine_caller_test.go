@@ -28,9 +28,11 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 	const custom = "CUSTOM_PORT"
 	gpu, configured := ByName("h_gpu0"), ByName("h_nic0")
 	port := []Device{{Class: custom, Identifier: "p0"}}
+	doubled := inv("PGPU", 1)
+	doubled.Ratio = 2 * One
 	s := mustApply(t, New().WithRules(RulesNewest), addUser("agent:h", "agent", 1), addUser("agent:h_gpu9", "agent", 2), CreateResourceClass{custom},
 		create(1, "h", ""), create(2, "other", ""), create(3, "h_gpu0", "h"), create(4, "h_nic0", "h"), create(5, "h_gpu9", "h"),
-		create(6, "h_NUMA0", "h"), create(7, "h_NUMA1", "h_NUMA0"), create(8, "h_gpu1", "h_NUMA1"),
+		create(6, "h_NUMA0", "h"), create(7, "h_NUMA1", "h_NUMA0"), create(8, "h_gpu1", "h_NUMA1"), create(10, "shelf", "h"),
 		setInventories("h_gpu0", inv("PGPU", 1)), ChangeResources{Set, configured, port}, CordonProvider{Provider: ByName("h_NUMA0")})
 	agent, allowed := &Caller{User: "agent:h", Action: WriteOwnHost}, ChangeTraits{Add, gpu, []string{"HW_NUMA_ROOT"}}
 	for name, ops := range map[string][]Op{
@@ -47,6 +49,12 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 		"name a part as a longer host's":   {create(9, "h_gpu2_pci_0", "h")},
 		"name a disk as a longer host's":   {create(9, "h_gpu2_disk_sda", "h")},
 		"leave the cordon of a far parent": {MoveProvider{ByName("h_gpu1"), ByName("h")}},
+		"create another class":             {CreateResourceClass{"CUSTOM_LICENSE"}},
+		"create another trait":             {CreateTrait{"CUSTOM_RESERVED"}},
+		"put another class after hardware": {PutInventories{Provider: gpu, Inventories: []InventoryOf{inv("PGPU", 1), inv(custom, 1)}}},
+		"let two jobs share a GPU":         {PutInventories{Provider: gpu, Inventories: []InventoryOf{doubled}}},
+		"rename an operator's provider":    {RenameProvider{ByName("shelf"), "h_gpu7"}},
+		"remove an operator's provider":    {RemoveProvider{Provider: ByName("shelf")}},
 		"claim":                            {claimOp(guest, alloc("h_gpu0", "PGPU", 1))},
 		"add an administrator":             {addUser("root", "admin", 3)},
 	} {
@@ -73,6 +81,10 @@ func TestUserChangesOnlyOwnClaims(t *testing.T) {
 		"release a namesake's claim":      {Release{[]UUID{testUUID(namesakes)}}},
 		"resume another's claim":          {Resume{testUUID(othersExpired)}},
 		"release another's expired claim": {Release{[]UUID{testUUID(othersExpired)}}},
+		"take over another's claim":       {HandOver{testUUID(others), s.HolderOf(testUUID(others)), 100}},
+		"cancel another's after my own":   {CancelJobs{By: "eva", Claims: []CanceledClaim{{Consumer: testUUID(mine)}, {Consumer: testUUID(others)}}}},
+		"drain another's after my own":    {InterruptJobs{By: "eva", Claims: []CanceledClaim{{Consumer: testUUID(mine)}, {Consumer: testUUID(others)}}}},
+		"start a job on another's claim":  {StartJob{Job: JobSpec{ID: JobOf(testUUID(others))}, Consumer: testUUID(others)}},
 		"give only one of two an end":     {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), claimAs("ml", "eva", fresh+1, 1)},
 		"take the end of a new claim":     {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), lease(fresh, 0)},
 		"give a new claim away":           {claimAs("ml", "eva", fresh, 1), lease(fresh, 60), claimAs("ml", "max", fresh, 1)},
@@ -94,6 +106,26 @@ func TestJobOfAnotherUserIsProtectedAnywhereInAList(t *testing.T) {
 		cancel := CancelJobs{By: "eva", Jobs: slices.Insert([]JobID{mine, unknown}, at, others)}
 		wantForbiddenAnywhere(t, s, eva, lease(110, 30), cancel)
 		wantForbiddenAnywhere(t, s, eva, lease(110, 30), InterruptJobs(cancel))
+		wantForbiddenAnywhere(t, s, eva, lease(110, 30), DismissJobs{Jobs: cancel.Jobs})
+	}
+}
+
+func TestAgentIsNotAddedForPartOfAnotherHost(t *testing.T) {
+	s := mustApply(t, New().WithRules(RulesNewest), addUser("agent:h", "agent", 1), create(1, "h", ""), create(2, "h_NUMA0", "h"), create(3, "h_gpu0", "h_NUMA0"))
+	for _, part := range []string{"h_NUMA0", "h_gpu0"} {
+		equal(t, "an agent for "+part, mustReject(t, s, addUser("agent:"+part, "agent", 2)).Code, CodeDuplicateName)
+	}
+}
+
+// The resources would count against the limits of the project that the user has left.
+func TestClaimOfFormerProjectMayOnlyShrink(t *testing.T) {
+	account := addUser("eva", "user", 1)
+	s := mustApply(t, sample(t).WithRules(RulesNewest), account, claimAs("former", "eva", 110, 2), lease(110, 60))
+	eva := &Caller{User: "eva", Project: account.Project, Action: WriteOwnClaims, Token: account.Hash, Roles: account.Roles}
+	for cpus, want := range map[int64]Code{1: 0, 3: CodeForbidden} {
+		if _, got := applyChecked(t, s, Txn{Ops: []Op{claimAs("former", "eva", 110, cpus)}, Caller: eva}); got != want {
+			t.Errorf("from 2 CPUs to %d: got %v, want %v", cpus, got, want)
+		}
 	}
 }
 

@@ -130,3 +130,16 @@ func TestRemovalOfUserReportsReleasedRecords(t *testing.T) {
 		t.Errorf("got the released records %v, want that of %v", got, job)
 	}
 }
+
+func TestRemovalOfUserReleasesOnlyTheirRecords(t *testing.T) {
+	s, users := mustApply(t, sample(t).WithRules(RulesNewest), addUser("u", "user", 1)), []string{"v", "u", "v", "u"}
+	for i, user := range users {
+		s = mustApply(t, s, claimAs("p", user, 110+i, 1), lease(110+i, 30), EndHolds{[]EndedHold{{testUUID(110 + i), s.Revision() + 1}}})
+	}
+	s = mustApply(t, s, RemoveUser{Name: "u", Release: true})
+	for i, user := range users {
+		if _, got := s.ExpiredClaim(testUUID(110 + i)); got != (user == "v") {
+			t.Errorf("record %d, of user %s: got kept = %t, want %t", i, user, got, !got)
+		}
+	}
+}

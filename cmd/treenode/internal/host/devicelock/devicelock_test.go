@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -102,6 +103,47 @@ func TestTryLockTakesAllOrNone(t *testing.T) {
 		if busy, err := d.Busy(other); len(busy) != 0 || err != nil {
 			t.Errorf("the free lock was kept: %v, %v", busy, err)
 		}
+	}
+}
+
+func TestBusyLockIsFoundAnywhereInAList(t *testing.T) {
+	t.Parallel()
+	d := newDir(t)
+	open(t, d, exclusiveCard)
+	// The agent publishes again while jobs run.
+	if err := d.Publish(hostUUID, []string{hostUUID, cardUUID}, true); err != nil {
+		t.Fatal(err)
+	}
+	withoutFile := Device{Provider: "unknown/device", Amount: 1, Capacity: 1}
+	others := []Device{withoutFile, {Provider: hostUUID, Amount: 1, Capacity: 1}, JobMark}
+	for _, card := range []Device{exclusiveCard[0], {Provider: cardUUID, Amount: 1, Capacity: 4}} {
+		for at := range len(others) + 1 {
+			devices := slices.Insert(slices.Clone(others), at, card)
+			if busy, err := d.Busy(devices); !slices.Equal(busy, []Device{card}) || err != nil {
+				t.Errorf("Busy(%v) = %v, %v; want %v", devices, busy, err, card)
+			}
+		}
+	}
+}
+
+func TestLockAllExcludesEveryJob(t *testing.T) {
+	t.Parallel()
+	d := newDir(t)
+	devices := []Device{{Provider: hostUUID, Amount: 1, Capacity: 1}, exclusiveCard[0], JobMark}
+	for _, device := range devices {
+		job, _ := open(t, d, []Device{device})
+		if _, err := d.LockAll(); !errors.As(err, new(*BusyError)) {
+			t.Fatalf("while %v is locked: got %v, want a *BusyError", device, err)
+		}
+		job.Unlock()
+	}
+	all, err := d.LockAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer all.Close()
+	if busy, err := d.Busy(devices); !slices.Equal(busy, devices) || err != nil {
+		t.Errorf("Busy() = %v, %v; want %v", busy, err, devices)
 	}
 }
 

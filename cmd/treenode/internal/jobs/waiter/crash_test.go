@@ -44,6 +44,8 @@ type site struct {
 	dir, work string
 	// loseReplies makes the machine start jobs without telling the waiter.
 	loseReplies bool
+	// keepsRunning makes the machine leave its jobs running.
+	keepsRunning bool
 	// crowded makes a new waiter park every job, until makeRoom is called.
 	crowded bool
 
@@ -199,6 +201,9 @@ func (s *site) run(start *dispatch.Start) (*lifecycle.Declined, error) {
 		return &lifecycle.Declined{Reason: err.Error(), Canceled: client.CodeOf(err) == wire.CodeCanceled}, nil
 	}
 	s.starts[start.Label()]++
+	if s.keepsRunning {
+		return nil, nil
+	}
 	end := wire.EndJob{Job: offer.Job, Consumer: consumer, Machine: "box", State: wire.JobDone}
 	if start.Part == 1 {
 		end.State = wire.JobTimeout
@@ -468,5 +473,28 @@ func TestIDOfEarlierJobIsRejected(t *testing.T) {
 		}
 		s.settle()
 		s.wantStarts("job 00000001")
+	})
+}
+
+// A part whose lease has run out may still run behind a partition.
+func TestNextPartWaitsWhileAPartMayRun(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.keepsRunning = true
+		if err := s.submit(2, withTwoParts, nil); err != nil {
+			s.t.Error(err)
+		}
+		s.settle()
+		s.kill((*site).cutPower)
+		s.settle()
+		if err := s.store.EndHolds(); err != nil {
+			s.t.Error(err)
+		}
+		s.settle()
+		if want := map[string]int{"part 1 of job 00000001": 1, "part 1 of job 00000002": 1}; !maps.Equal(s.starts, want) {
+			s.t.Errorf("got the starts %v, want %v", s.starts, want)
+		}
+		if ids, err := Dir(s.dir).ids(); len(ids) != 2 || err != nil {
+			s.t.Errorf("got the orders %q and the error %v, want those of both jobs", ids, err)
+		}
 	})
 }

@@ -145,6 +145,23 @@ func TestSweepIsStoredWholeOrNotAtAll(t *testing.T) {
 	expectFiles(t, s.dir.path(), "00000001.json", "00000002.json", "00000003.json", filesDir)
 }
 
+// The users of these sweeps were told of no job, and will submit them again.
+func TestEveryPartialSweepIsRemoved(t *testing.T) {
+	s := newTestServer(t)
+	for _, ids := range [][]int{{1, 2, 3}, {4, 5, 6}} {
+		sweep := []*Order{newOrder(s, ids[0], 1), newOrder(s, ids[1], 1), newOrder(s, ids[2], 1)}
+		_, err := s.dir.markPartial(sweep)
+		if err := errors.Join(err, s.dir.save(sweep[0]), s.dir.save(sweep[2])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writeFile(t, s.dir.path("00000002.json.new"), "a write that was interrupted")
+	if err := s.dir.removeLeftovers(); err != nil {
+		t.Error(err)
+	}
+	expectFiles(t, s.dir.path())
+}
+
 func TestPrune(t *testing.T) {
 	d := newStore(t)
 	put := func(name string, age time.Duration) {

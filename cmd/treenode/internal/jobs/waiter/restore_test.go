@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -35,5 +36,20 @@ func TestOrdersShowWhatRestoreHasUndone(t *testing.T) {
 		if len(choice.Orders) > 0 || !slices.Equal(choice.Undone, []string{id}) {
 			t.Errorf("%s: got %d retries and the undone jobs %q, want no retry and %s", name, len(choice.Orders), choice.Undone, id)
 		}
+	}
+}
+
+func TestEveryRetryThatRestoreHasUndoneIsFound(t *testing.T) {
+	first, second := newStore(t), newStore(t)
+	var records []wire.Job
+	for i, d := range []store{first, second, first, second} {
+		o := Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: fmt.Sprint("0000000", i)}}, Submitted: time.Now()}
+		d.retire(o)
+		d.retire(Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: fmt.Sprint("1000000", i)}, RetryOf: o.Job.ID}})
+		records = append(records, wire.Job{ID: o.Job.ID, Log: "/log", State: wire.JobFailed})
+	}
+	choice := Orders{[]Dir{first.Dir, second.Dir}}.ChooseRetries(records, []string{"train", "00000001"}, "restored")
+	if want := []string{"00000000", "00000002", "00000003"}; !slices.Equal(choice.Undone, want) || len(choice.Orders) != 1 {
+		t.Errorf("got the undone jobs %q and %d retries, want %q and the retry of the job whose ID was given", choice.Undone, len(choice.Orders), want)
 	}
 }
