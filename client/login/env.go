@@ -94,8 +94,9 @@ func followFile[T any](variable string, parse func(text string) (T, error)) (fun
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", variable, err)
 	}
-	info, err := os.Stat(path)                  //nolint:gosec // the user names the file
-	if err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
+	// A pipe can be read only once.
+	info, err := os.Stat(path) //nolint:gosec // the user names the file
+	if err == nil && !info.Mode().IsRegular() {
 		return func() T { return first }, nil
 	}
 	return reread.Value(first, read), nil
