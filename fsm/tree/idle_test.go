@@ -78,3 +78,28 @@ func TestIdleLimitIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleLimitReleasesOnlyATimedClaimThatItHasStopped(t *testing.T) {
+	timed := mustApply(t, sample(t).WithRules(RulesNewest), idleLimit, claimOp(absent, alloc("numa1", "VCPU", 1)), holdFor(absent, 9000))
+	revision := timed.Revision()
+	notice, stop, grow := GiveIdleNotice{job, revision}, StopIdle{Consumer: job, Revision: revision}, claimOp(absent, alloc("numa1", "VCPU", 2))
+	leased := mustApply(t, sample(t).WithRules(RulesNewest), append(leasedJob(), idleLimit)...)
+	for name, c := range map[string]struct {
+		s        *State
+		released bool
+	}{
+		"a stopped claim":             {mustApply(t, timed, notice, stop), true},
+		"a stopped lease":             {mustApply(t, leased, notice, stop), false},
+		"a claim with only a notice":  {mustApply(t, timed, notice), false},
+		"a claim without a notice":    {mustApply(t, timed, stop), false},
+		"a claim that has changed":    {mustApply(t, timed, notice, stop, grow), false},
+		"a notice before a change":    {mustApply(t, timed, notice, grow, StopIdle{Consumer: job, Revision: revision + 1}), false},
+		"a claim that a person stops": {mustApply(t, timed, CancelJobs{By: "ann", Claims: []CanceledClaim{{Consumer: job}}}), false},
+	} {
+		_, kept := mustApply(t, c.s, StopIdle{job, revision, true}).FindConsumer(job)
+		equal(t, name+" is released", !kept, c.released)
+	}
+	equal(t, "the reason after a change", mustApply(t, timed, notice, grow, StopIdle{Consumer: job, Revision: revision + 1}).IdleReason(job), "")
+	permanent, _ := timed.FindConsumer(testUUID(guest))
+	equal(t, "the idle limit of a claim without an end", permanent.IdleLimit(), 0)
+}

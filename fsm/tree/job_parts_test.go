@@ -54,6 +54,11 @@ func TestPartsOfAJob(t *testing.T) {
 		"a drain and a cancellation":        {after(running, drain, cancelTrain, endPart(1, JobCanceled)), "1 canceled"},
 		"a drain of a part that is gone":    {after(expire(t, running), drain), "2 waiting"},
 		"a drain of a silent part":          {expire(t, after(running, drain)), "1 running"},
+		"a drain of the last part":          {after(unrecorded, startPart(3, job), drain, endPart(3, JobCanceled)), "3 canceled"},
+		"a drain and the user's removal":    {after(running, drain, addUser("user", "user", 1), RemoveUser{"user", false}, endPart(1, JobCanceled)), "1 canceled"},
+		"a part that cancels itself":        {after(running, endPart(1, JobCanceled)), "1 canceled"},
+		"a success of a much earlier part":  {after(between, startPart(2, job), endPart(2, JobTimeout), endPart(1, JobDone)), "3 waiting"},
+		"a later end after a cancellation":  {after(running, cancelTrain, endPart(2, JobTimeout)), "2 canceled"},
 		"a forced drain":                    {after(running, drain, release), "1 running"},
 		"a forced drain and the outcome":    {after(running, drain, release, endPart(1, JobCanceled)), "2 waiting"},
 		"a forced drain and a cancellation": {after(running, drain, release, cancelTrain), "1 canceled"},
@@ -62,4 +67,26 @@ func TestPartsOfAJob(t *testing.T) {
 		equal(t, "the part and the state after "+name, j.Fields.Get(FieldPart)+" "+j.State.String(), c.want)
 	}
 	equal(t, "a second start of a part", mustReject(t, between, startPart(1, job)).Code, CodeCanceled)
+	equal(t, "a later part of a canceled job", mustReject(t, between, cancelTrain, startPart(3, job)).Code, CodeCanceled)
+	equal(t, "a part after the last one", mustReject(t, unrecorded, startPart(3, job), endPart(3, JobTimeout), startPart(4, job)).Code, CodeCanceled)
+}
+
+// If the next part started any earlier, both parts could run at the same time.
+func TestPartStopsByItsEndAndGraceAndLease(t *testing.T) {
+	release, drain := Release{[]UUID{job}}, InterruptJobs(cancelTrain)
+	endless := mustApply(t, sample(t).WithRules(RulesEighth), append(leasedJob(), startPart(1, job))...)
+	limited := applyAt(t, endless, now+1, holdOp(absent, 100, 30), SetHoldTerms{job, HoldTerms{Grace: 5}})
+	for name, c := range map[string]struct {
+		s    *State
+		want Time
+	}{
+		"a running part":              {limited, now + 135*second + 1},
+		"an expired part":             {expire(t, limited), now + 135*second + 1},
+		"a released part":             {mustApply(t, limited, drain, release), now + 136*second},
+		"a part that is drained anew": {mustApply(t, limited, drain, release, drain), now + 136*second},
+		"a part without a time limit": {mustApply(t, endless, drain, release), 0},
+	} {
+		j, _ := c.s.Job(train.ID)
+		equal(t, "the latest stop of "+name, c.s.PartStopsBy(j), c.want)
+	}
 }

@@ -35,20 +35,23 @@ func forgetExpired(t *testing.T, s *State) *State {
 }
 
 // outcome describes the record of train, and what is left of its claim.
-func outcome(s *State) string {
-	j, ok := s.Job(train.ID)
+func outcome(s *State) string { return outcomeOf(s, job) }
+
+// outcomeOf is like outcome for the job of any claim.
+func outcomeOf(s *State, consumer UUID) string {
+	j, ok := s.Job(JobOf(consumer))
 	if !ok {
 		return "no record"
 	}
 	parts := []string{j.State.String()}
-	_, claimed := s.FindConsumer(job)
-	_, expired := s.ExpiredClaim(job)
+	_, claimed := s.FindConsumer(consumer)
+	_, expired := s.ExpiredClaim(consumer)
 	for _, p := range []struct {
 		has  bool
 		text string
 	}{
 		{j.ExitCode != 0, fmt.Sprint(j.ExitCode)}, {j.Reason != "", j.Reason},
-		{claimed, "claimed"}, {expired, "expired"}, {s.CanceledBy(job) != "", "marked by " + s.CanceledBy(job)},
+		{claimed, "claimed"}, {expired, "expired"}, {s.CanceledBy(consumer) != "", "marked by " + s.CanceledBy(consumer)},
 	} {
 		if p.has {
 			parts = append(parts, p.text)
