@@ -17,21 +17,26 @@ import (
 // parameter is one name and value of a query string.
 type parameter struct{ name, value string }
 
+// splitQuery returns the parameters of a query string, in order.
+func splitQuery(query string) (all []parameter) {
+	for _, pair := range strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == ';' }) {
+		name, value, _ := strings.Cut(pair, "=")
+		all = append(all, parameter{unescape(name), unescape(value)})
+	}
+	return all
+}
+
 // parameters parses the query string in order, and validates the last value of each
 // parameter against a schema.
 func (c *call) parameters(s *schema.Schema) ([]parameter, *apiError) {
-	var all []parameter
+	all := splitQuery(c.r.URL.RawQuery)
 	last := map[string]any{}
-	for _, pair := range strings.FieldsFunc(c.r.URL.RawQuery, func(r rune) bool { return r == '&' || r == ';' }) {
-		var p parameter
-		p.name, p.value, _ = strings.Cut(pair, "=")
-		for _, part := range []*string{&p.name, &p.value} {
-			*part = unescape(*part)
-			if problem := jsontext.InvalidUTF8(*part); problem != "" {
+	for _, p := range all {
+		for _, part := range []string{p.name, p.value} {
+			if problem := jsontext.InvalidUTF8(part); problem != "" {
 				return nil, badRequest("Invalid query string parameters: %s", problem)
 			}
 		}
-		all = append(all, p)
 		last[p.name] = p.value
 	}
 	if problem := s.Check(last); problem != "" {
