@@ -18,9 +18,9 @@ func TestOf(t *testing.T) {
 		r := httptest.NewRequest("PUT", "/", nil)
 		r.RemoteAddr = "[::ffff:192.0.2.7]:4711"
 		r.Header["X-Openstack-Request-Id"] = []string{header}
-		got := Of(r, auth.Identity{User: "u", Project: "p", Roles: []string{"admin"}, System: true, Attributes: []string{"domain=d"}}, "a", "req-1")
+		got := Of(r, auth.Identity{User: "u", Project: "p", Roles: []string{"admin"}, System: true, Attributes: []string{"domain=d"}, Token: [32]byte{1}}, "a", "req-1")
 		if want := (cluster.Origin{
-			User: "u", Project: "p", Roles: []string{"admin"}, System: true, Attributes: []string{"domain=d"},
+			User: "u", Project: "p", Roles: []string{"admin"}, System: true, Attributes: []string{"domain=d"}, Token: [32]byte{1},
 			Action: "a", Request: "req-1", Client: "192.0.2.7", GlobalRequest: want,
 		}); !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %+v, want %+v", header, got, want)
