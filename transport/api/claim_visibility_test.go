@@ -1,0 +1,100 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/auth"
+)
+
+// newOwnersLab returns a lab with these claims, of which only 4 and 5 have no end:
+//
+//	1 vision/bob   2 web/dan   3 vision/ann   4 vision/ann   5 vision/bob   6 web/bob
+func newOwnersLab(t *testing.T) *storedLab {
+	t.Helper()
+	l := newStoredLab(t)
+	for i, owner := range []string{"vision/bob", "web/dan", "vision/ann", "vision/ann", "vision/bob", "web/bob"} {
+		project, user, _ := strings.Cut(owner, "/")
+		claim := existingClaim{project: project, user: user, hold: tree.SetHold{Lease: 60}}
+		if i+1 == 4 || i+1 == 5 {
+			claim.hold = tree.SetHold{}
+		}
+		l.apply(claim.ops(claimUUID(i+1), "")...)
+	}
+	return l
+}
+
+// claimsShown requests a route for each claim of newOwnersLab, and returns the numbers of those for which it succeeds.
+func (l *storedLab) claimsShown(token, route string) (numbers string) {
+	for n := 1; n <= 6; n++ {
+		if status, _ := doRequest(l.t, l.s, "GET", fmt.Sprintf(route, claimID(n)), "", auth.TokenHeader, token); status == 200 {
+			numbers += fmt.Sprint(n)
+		}
+	}
+	return numbers
+}
+
+// claimsIn returns the numbers of the claims of newOwnersLab that a field of a response names.
+func claimsIn(t *testing.T, response, field string) (numbers string) {
+	t.Helper()
+	text := string(decoded[map[string]json.RawMessage](t, response)[field])
+	for n := 1; n <= 6; n++ {
+		if strings.Contains(text, claimID(n)) {
+			numbers += fmt.Sprint(n)
+		}
+	}
+	return numbers
+}
+
+func TestMemberSeesOnlyOwnClaimsAndHoldsOfTheProject(t *testing.T) {
+	l := newOwnersLab(t)
+	all := fmt.Sprintf(`{"losses_after": 0, "consumers": [%q, %q, %q, %q, %q, %q]}`, claimID(1), claimID(2), claimID(3), claimID(4), claimID(5), claimID(6))
+	check := func(what, got, want string) {
+		t.Helper()
+		if got != want {
+			t.Errorf("%s: got the claims %q, want %q", what, got, want)
+		}
+	}
+	renew := func(token, field string) string {
+		return claimsIn(t, l.want(200, token, "POST /v1/holds/renew", all), field)
+	}
+	check("the holds", l.claimsShown("bob", "/v1/consumers/%s/hold?endless=true"), "1356")
+	check("the stops", l.claimsShown("bob", "/v1/consumers/%s/stops"), "1356")
+	check("the list", claimsIn(t, l.want(200, "bob", "GET /v1/holds", ""), "holds"), "136")
+	check("the list of dan", claimsIn(t, l.want(200, "bob", "GET /v1/holds?user=dan", ""), "holds"), "")
+	check("a member's renewal", renew("bob", "holds"), "1356")
+	check("a user's renewal", renew("ann", "holds"), "34")
+
+	l.node.Behind = 1 // the node passes on a claim that it does not know yet
+	l.apply(tree.Release{Consumers: []tree.UUID{claimUUID(1)}})
+	l.apply(existingClaim{project: "vision", user: "bob", hold: tree.SetHold{Lease: 60}}.ops(claimUUID(1), "")...)
+	check("a user's renewal at a node that is behind", renew("ann", "holds"), "34")
+	l.node.Behind = 0
+
+	if err := l.node.EndHolds(); err != nil {
+		t.Fatal(err)
+	}
+	check("what a member can resume", renew("bob", "resumable"), "16")
+	check("what a user can resume", renew("ann", "resumable"), "3")
+	check("a member's losses", renew("bob", "losses"), "136")
+	check("a user's losses", renew("ann", "losses"), "3")
+}
+
+func TestUserReadsOnlyHistoryOfOwnClaims(t *testing.T) {
+	l := newOwnersLab(t)
+	l.txn(200, "olga", releaseOp(1), releaseOp(4), `{"name_consumer": {"consumer": "`+claimID(2)+`", "name": "theirs"}}`,
+		`{"name_consumer": {"consumer": "`+claimID(3)+`", "name": "mine"}}`)
+	l.restart()
+	if got, want := l.claimsShown("ann", "/v1/history?of=%s"), "34"; got != want {
+		t.Errorf("got the histories of the claims %q, want %q", got, want)
+	}
+	for subject, status := range map[string]int{"mine": 200, "consumer:mine": 200, "theirs": 403, "other": 403, "provider:other": 403, "vision": 403, "project:vision": 403, "project:mine": 403} {
+		l.want(status, "ann", "GET /v1/history?of="+subject, "")
+	}
+	if got, want := claimsIn(t, l.want(200, "ann", "GET /v1/history?of="+claimID(4), ""), "records"), "4"; got != want {
+		t.Errorf("got records about the claims %q, want only %q", got, want)
+	}
+}
