@@ -39,7 +39,6 @@ type Authenticator struct {
 	log            hclog.Logger
 	now            func() time.Time
 	digest         *auth.Digester
-	inFlight       singleflight.Group
 	hashSlots      chan struct{}
 	waiting        atomic.Int64
 	hashCount      atomic.Int64 // for tests
@@ -53,12 +52,13 @@ type Authenticator struct {
 	lastCheck time.Time
 }
 
-// tokenFile is one version of the token file. The caches belong to that version, so that no cached
-// result outlives a change to the file.
+// tokenFile is one version of the token file. The caches and the running verifications belong to that
+// version, so that no result outlives a change to the file.
 type tokenFile struct {
 	entries  map[string]*entry
 	verified *lru.Cache[auth.Digest, *entry]
 	rejected *lru.Cache[auth.Digest, struct{}]
+	inFlight singleflight.Group
 }
 
 // Open loads the token file at path. attempts may be nil. If an entry is invalid, the error names it.
@@ -112,7 +112,7 @@ func (a *Authenticator) apply(text []byte) error {
 			a.formerlyValid.Add(key, struct{}{})
 		}
 	}
-	a.file.Store(&tokenFile{entries, verified, rejected})
+	a.file.Store(&tokenFile{entries: entries, verified: verified, rejected: rejected})
 	return nil
 }
 
@@ -198,7 +198,7 @@ func (a *Authenticator) lookUp(r *http.Request) (*entry, error) {
 	if err := a.secretAttempts.Begin(r); err != nil {
 		return nil, err
 	}
-	done := a.inFlight.DoChan(string(key[:]), func() (any, error) {
+	done := f.inFlight.DoChan(string(key[:]), func() (any, error) {
 		ok, err := a.verify(e, token)
 		switch {
 		case ok:
