@@ -15,6 +15,7 @@ func TestReadPrivate(t *testing.T) {
 	isRoot := os.Getuid() == 0
 	for mode, want := range map[os.FileMode]bool{
 		0o600: true, 0o400: true, 0o440: isRoot, 0o640: isRoot, 0o660: false, 0o604: false, 0o644: false, 0o650: false,
+		0o601: false, 0o602: false, 0o610: false, 0o620: false,
 	} {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
@@ -22,6 +23,12 @@ func TestReadPrivate(t *testing.T) {
 		if _, err := ReadPrivate(path, 1); (err == nil) != want {
 			t.Errorf("mode %04o: %v", mode, err)
 		}
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := ReadPrivate(path, 0); err == nil {
+		t.Errorf("got %q from a file that is too large, want an error", text)
 	}
 }
 

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/cluster/input"
 )
 
 // intermediate returns a CA below root that expires at end. The certificates that it issues may last longer.
@@ -32,7 +35,7 @@ func intermediate(t *testing.T, root *Authority, end time.Time) (*Authority, []b
 func rootAuthority(t *testing.T) (*Authority, []byte) {
 	t.Helper()
 	pair := must(t)(sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "root"}, NotAfter: time.Now().AddDate(5, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: "root"}, NotAfter: time.Now().AddDate(5, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}, nil))
 	root, err := LoadAuthority(pair)
 	if err != nil {
@@ -120,6 +123,59 @@ func TestCRLOfUntrustedCA(t *testing.T) {
 		}
 		if err := p.Trusted([]*x509.Certificate{stolen}); err == nil {
 			t.Errorf("%s: the revoked certificate is trusted", step.name)
+		}
+	}
+}
+
+// A revoked CA takes the certificates below it along. Both sides of a handshake follow the reloaded list.
+func TestRevokedIntermediateEndsItsPeers(t *testing.T) {
+	root, rootPEM := rootAuthority(t)
+	ca, caPEM := intermediate(t, root, inAnHour())
+	below := must(t)(ca.NewPeer("n2", inAnHour()))
+	below.Cert = slices.Concat(below.Cert, caPEM)
+	other := &tls.Config{Certificates: []tls.Certificate{loadPair(t, below)}, InsecureSkipVerify: true}
+	issuer, err := input.Certificates("ca", caPEM)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := peerFiles(t, rootPEM, must(t)(root.NewPeer("n1", inAnHour())))
+	files.CRL = write(t, files.CA+".crl", revocationList(t, root))
+	p := openPeer(t, "n1", files)
+	acceptor, dialer := p.ServerTLS(), p.ClientTLS()
+	for _, revoked := range [][]*x509.Certificate{nil, issuer} {
+		write(t, files.CRL, revocationList(t, root, revoked...))
+		if _, err := p.Reloader().Poll(true); err != nil {
+			t.Fatal(err)
+		}
+		acceptErr, _ := handshake(t, acceptor, other)
+		_, dialErr := handshake(t, other, dialer)
+		if want := revoked == nil; (acceptErr == nil) != want || (dialErr == nil) != want {
+			t.Errorf("got %v at the acceptor and %v at the dialer, want success: %t", acceptErr, dialErr, want)
+		}
+	}
+}
+
+// A client trusts the CAs of its file and no others.
+func TestClientVerifiesTheServer(t *testing.T) {
+	ca, caPair := authority(t, "own")
+	_, firstPair := authority(t, "first in the file")
+	untrusted, _ := authority(t, "own")
+	config, err := Client(write(t, filepath.Join(t.TempDir(), "ca"), slices.Concat(firstPair.Cert, caPair.Cert)), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	config.ServerName = "n1"
+	server := must(t)(ca.NewServer("n1", []string{"n1"}, inAnHour()))
+	for name, c := range map[string]struct {
+		pair Pair
+		want bool
+	}{
+		"its CA":       {server, true},
+		"another CA":   {must(t)(untrusted.NewServer("n1", []string{"n1"}, inAnHour())), false},
+		"another host": {must(t)(ca.NewServer("n1", []string{"n2"}, inAnHour())), false},
+	} {
+		if _, err := handshake(t, &tls.Config{Certificates: []tls.Certificate{loadPair(t, c.pair)}}, config); (err == nil) != c.want {
+			t.Errorf("%s: got %v, want success: %t", name, err, c.want)
 		}
 	}
 }

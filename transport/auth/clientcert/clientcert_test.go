@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -63,6 +64,10 @@ func TestCertificates(t *testing.T) {
 		{"not verified", certificate(t, "nova"), false, "", nil, ""},
 		{"a node's", certificate(t, "nova", "treenode://peer/n1"), true, "", nil, ""},
 		{"another URI, the name known", certificate(t, "nova", "spiffe://example/x"), true, "", nil, "nova"},
+		{"by its second URI", certificate(t, "nova", "spiffe://example/x", "spiffe://example/watch"), true, "", nil, "watch"},
+		{"a node's, by its second URI", certificate(t, "", "spiffe://example/watch", "treenode://peer/n2"), true, "", nil, ""},
+		{"a name that is another's URI", certificate(t, "spiffe://example/watch"), true, "", nil, ""},
+		{"a URI that is another's name", certificate(t, "other", "nova"), true, "", nil, ""},
 		{"with a token", certificate(t, "nova"), true, "good", fakeTokenAuth{}, "by-token"},
 		{"with a bad token", certificate(t, "nova"), true, "bad", fakeTokenAuth{}, ""},
 		{"unknown, with a token", certificate(t, "other"), true, "good", fakeTokenAuth{}, "by-token"},
@@ -78,12 +83,32 @@ func TestCertificates(t *testing.T) {
 		if c.cert != nil {
 			r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{c.cert}}
 			if c.verified {
-				r.TLS.VerifiedChains = [][]*x509.Certificate{{c.cert}}
+				r.TLS.VerifiedChains = [][]*x509.Certificate{{c.cert, certificate(t, "nova")}} // the CA's name must be ignored
 			}
 		}
 		id, err := a.Authenticate(r)
 		if id.User != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%s: Authenticate() = %+v, %v; want user %q, or an error if that is empty", c.name, id, err, c.want)
+		}
+	}
+}
+
+func TestCertificateHasTheIdentityOfItsMapping(t *testing.T) {
+	a, err := parse("f", []byte(mappings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cert, want := range map[*x509.Certificate]auth.Identity{
+		certificate(t, "nova"):                       {User: "nova", Project: "service", Roles: []string{"service"}, Method: "certificate"},
+		certificate(t, "", "spiffe://example/watch"): {User: "watch", System: true, Roles: []string{"reader"}, Method: "certificate"},
+	} {
+		if got, _ := a.identityOf(cert); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+	for name, want := range map[string]bool{"nova": true, "watch": true, "service": false} {
+		if got := a.HasUser(name); got != want {
+			t.Errorf("HasUser(%q) = %t, want %t", name, got, want)
 		}
 	}
 }

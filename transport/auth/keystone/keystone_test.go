@@ -207,7 +207,7 @@ func TestCacheAndRevocation(t *testing.T) {
 	w.Revoke(token)
 	w.clock.advance(299 * time.Second)
 	w.wantStatus("revoked, within the cache time", request(token), 200)
-	w.clock.advance(2 * time.Second)
+	w.clock.advance(time.Second)
 	w.wantStatus("revoked, after the cache time", request(token), 401)
 	if n := w.validations(); n != 2 {
 		t.Errorf("asked %d times about two states", n)
@@ -269,6 +269,48 @@ func TestServiceTokens(t *testing.T) {
 			t.Errorf("got attributes %q, want the service user nova with the role service", id.Attributes)
 		}
 	}
+}
+
+// Only a valid token with one of the service roles lifts the expiry and the access rules of a user's token, even
+// if other tokens are accepted as service tokens. The second round uses the cache.
+func TestOnlyAValidServiceLiftsRestrictions(t *testing.T) {
+	w := newFixture(t, func(c *Config) {
+		c.ServiceTokenRoles, c.ServiceTokenRolesRequired = []string{"service", "planner"}, new(false)
+	})
+	past := w.read().Add(-time.Minute)
+	planner := w.Issue(authtest.Grant{User: "planner", Roles: []string{"member", "planner"}})
+	member := w.Issue(authtest.Grant{User: "m", Roles: []string{"member"}})
+	formerService := w.Issue(authtest.Grant{User: "nova", Roles: []string{"service"}, Expires: past})
+	for range 2 {
+		for name, token := range map[string]string{
+			"expired":              w.Issue(authtest.Grant{User: "u", Expires: past}),
+			"restricted":           w.Issue(authtest.Grant{User: "u", AccessRules: []authtest.AccessRule{}}),
+			"an expired service's": formerService,
+		} {
+			w.wantStatus(name+", with a service's", request(token, auth.ServiceTokenHeader, planner), 200)
+			w.wantStatus(name+", with a member's", request(token, auth.ServiceTokenHeader, member), 401)
+			w.wantStatus(name+", with an expired service's", request(token, auth.ServiceTokenHeader, formerService), 401)
+			w.wantStatus(name+", alone", request(token), 401)
+		}
+	}
+}
+
+// Use does not prolong a token's time in the cache, and each token keeps its own user and expiry there.
+func TestCacheKeepsTokensApart(t *testing.T) {
+	w := newFixture(t, nil)
+	grants := []authtest.Grant{{User: "ann", Expires: w.read().Add(time.Hour)}, {User: "bob", Expires: w.read().Add(2 * time.Hour)}}
+	tokens := []string{w.Issue(grants[0]), w.Issue(grants[1])}
+	for range 3 {
+		for i, want := range grants {
+			if id, err := w.Authenticate(request(tokens[i])); err != nil || id.User != want.User || !id.Expires.Equal(want.Expires) {
+				t.Errorf("got %+v, %v; want %s until %v", id, err, want.User, want.Expires)
+			}
+		}
+		w.Revoke(tokens[0])
+		w.clock.advance(w.cacheTime / 3)
+	}
+	w.wantStatus("the revoked token", request(tokens[0]), 401)
+	w.wantStatus("the other token", request(tokens[1]), 200)
 }
 
 func TestAccessRules(t *testing.T) {
