@@ -3,8 +3,11 @@ package api
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/transport/auth"
 )
@@ -28,7 +31,9 @@ func TestBackupOutlastsOnlyOutageOfKeystone(t *testing.T) {
 			id, authn := *auth.Admin(), &accountAuth{}
 			id.Method, id.Expires = c.method, time.Now().Add(c.validFor)
 			authn.Store(&account{id: id})
-			s, r := newTestServer(t, newNode(), Config{Auth: authn}), httptest.NewRequest(http.MethodGet, "/v1/backup", nil)
+			var log strings.Builder // the server logs a handler's panic, and then aborts too
+			config := Config{Auth: authn, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})}
+			s, r := newTestServer(t, newNode(), config), httptest.NewRequest(http.MethodGet, "/v1/backup", nil)
 			now := time.Now()
 			s.Now = func() time.Time { // each check is due
 				now = now.Add(10 * time.Second)
@@ -39,7 +44,12 @@ func TestBackupOutlastsOnlyOutageOfKeystone(t *testing.T) {
 				authn.Store(&account{id: auth.Identity{User: id.User, Project: id.Project, Method: c.method}, err: c.err})
 			}}
 			defer func() {
-				if aborted := recover() != nil; aborted == c.goesOn || (out.Body.Len() > 0) != c.goesOn {
+				panicked := recover()
+				aborted := panicked == http.ErrAbortHandler //nolint:errorlint // a panic's value
+				if (panicked != nil && !aborted) || strings.Contains(log.String(), "panic") {
+					t.Errorf("got the panic %v and the log %q, want no other panic than the abort", panicked, log.String())
+				}
+				if aborted == c.goesOn || (out.Body.Len() > 0) != c.goesOn {
 					t.Errorf("got %d bytes and aborted = %t, want the backup to go on = %t", out.Body.Len(), aborted, c.goesOn)
 				}
 			}()
