@@ -66,4 +66,13 @@ func TestConnectPrefersTokenVariable(t *testing.T) {
 			t.Errorf("TREENODE_TOKEN=%s: sent the token %q, error %v; want %q", variable, got.User, err, want)
 		}
 	}
+	t.Setenv("TREENODE_TOKEN", "")
+	c, err := Connect([]string{server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if got, err := c.WhoAmI(t.Context()); err != nil || got.User != "" {
+		t.Errorf("with given endpoints: sent the token %q, error %v; want no token", got.User, err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"testing"
 	"time"
 
@@ -60,6 +61,32 @@ func TestClientFollowsAChangedLogin(t *testing.T) {
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("got %q and %v, want the second token at the new endpoint", who.User, err)
+		}
+	}
+}
+
+// A running client must not send the token of another user or of another cluster.
+func TestSuccessorIsOfTheSameUserAndCluster(t *testing.T) {
+	const shared = "the CA of an organisation"
+	ofInit := selfSigned(t, "treenode abcdefgh API")
+	for name, c := range map[string]struct {
+		ca   string // of the current login
+		next Login
+		want bool
+	}{
+		"a new token":                      {shared, Login{[]string{"c:1", "b:1"}, shared, "ann", "new"}, true},
+		"another user":                     {shared, Login{[]string{"a:1", "b:1"}, shared, "bob", "new"}, false},
+		"another CA":                       {shared, Login{[]string{"a:1", "b:1"}, ofInit, "ann", "new"}, false},
+		"another cluster of a shared CA":   {shared, Login{[]string{"c:1"}, shared, "ann", "new"}, false},
+		"moved, with the same token":       {shared, Login{[]string{"c:1"}, shared, "ann", "old"}, true},
+		"moved, with the cluster's own CA": {ofInit, Login{[]string{"c:1"}, ofInit, "ann", "new"}, true},
+		"no CA, and all endpoints":         {"", Login{[]string{"c:1", "b:1", "a:1"}, "", "ann", "new"}, true},
+		"no CA, and only some endpoints":   {"", Login{[]string{"a:1"}, "", "ann", "new"}, false},
+	} {
+		current := Login{[]string{"a:1", "b:1"}, c.ca, "ann", "old"}
+		want := map[bool]Login{true: c.next, false: current}[c.want]
+		if got := current.Successor([]Login{{User: "eva"}, c.next}); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %v with the token %s, want %v with %s", name, got, got.Token, want, want.Token)
 		}
 	}
 }

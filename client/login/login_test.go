@@ -122,9 +122,11 @@ func TestStoredLogin(t *testing.T) {
 	}
 
 	path, _ := Path()
-	os.Chmod(path, 0o644)
-	if _, err := Load(); err == nil || !strings.Contains(err.Error(), "chmod 600") {
-		t.Errorf("readable by others: %v", err)
+	for _, mode := range []os.FileMode{0o640, 0o620, 0o604, 0o602} {
+		os.Chmod(path, mode)
+		if _, err := Load(); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+			t.Errorf("mode %04o: got %v, want the advice to run chmod 600", mode, err)
+		}
 	}
 	if err := Forget(); err != nil {
 		t.Fatal(err)

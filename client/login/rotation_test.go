@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"math/big"
@@ -83,13 +84,13 @@ func TestConnectFollowsTokenFile(t *testing.T) {
 }
 
 // selfSigned returns a certificate that has signed nothing else, in PEM.
-func selfSigned(t *testing.T) string {
+func selfSigned(t *testing.T, name string) string {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +103,7 @@ func TestConnectFollowsCAFile(t *testing.T) {
 	node := httptest.NewTLSServer(echoTransport{})
 	defer node.Close()
 	path := filepath.Join(t.TempDir(), "ca.crt")
-	writeFile(t, path, selfSigned(t))
+	writeFile(t, path, selfSigned(t, ""))
 	t.Setenv("TREENODE_CACERT", path)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -78,6 +78,7 @@ func TestTokenIsSent(t *testing.T) {
 // A token does not leave this machine unencrypted unless that is allowed, and never
 // follows a redirect.
 func TestTokenIsNotLeaked(t *testing.T) {
+	source := client.WithTokenSource(func(context.Context) (string, error) { return "secret-token", nil })
 	for endpoint, want := range map[string]bool{
 		"http://10.0.0.1:8778": false, "https://10.0.0.1:8778": true, "http://127.0.0.2:1": true, "http://localhost:1": true,
 		"http://[::1]:1": true, "http://localhost.example:1": false,
@@ -92,6 +93,9 @@ func TestTokenIsNotLeaked(t *testing.T) {
 		if err != nil && strings.Contains(err.Error(), "secret-token") {
 			t.Errorf("New(%s) = %v; want an error without the token", endpoint, err)
 		}
+		if _, err := client.New([]string{"https://127.0.0.1:1", endpoint}, source); (err == nil) != want {
+			t.Errorf("New() with a token source and the second endpoint %s = %v; want accepted = %t", endpoint, err, want)
+		}
 		if _, err := client.New([]string{endpoint}, client.WithTokenOverHTTP(), client.WithToken("secret-token")); err != nil {
 			t.Errorf("%s, though it is wanted: %v", endpoint, err)
 		}
@@ -100,16 +104,19 @@ func TestTokenIsNotLeaked(t *testing.T) {
 		t.Errorf("a newline: %v", err)
 	}
 	thief, stolen := tokenServer(t)
-	url, _ := tokenServer(t, func(w http.ResponseWriter) {
-		w.Header().Set("Location", thief)
-		w.WriteHeader(http.StatusTemporaryRedirect)
-	})
-	c, err := client.New([]string{url}, client.WithToken("secret-token"), client.WithHTTPClient(&http.Client{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Traits(t.Context()); err != nil && strings.Contains(err.Error(), "secret-token") {
-		t.Errorf("the error tells the token: %v", err)
+	token, custom := client.WithToken("secret-token"), client.WithHTTPClient(&http.Client{})
+	for _, options := range [][]client.Option{{token}, {token, custom}, {custom, source}} {
+		url, _ := tokenServer(t, func(w http.ResponseWriter) {
+			w.Header().Set("Location", thief)
+			w.WriteHeader(http.StatusTemporaryRedirect)
+		})
+		c, err := client.New([]string{url}, options...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Traits(t.Context()); err != nil && strings.Contains(err.Error(), "secret-token") {
+			t.Errorf("the error tells the token: %v", err)
+		}
 	}
 	if got := stolen(); len(got) > 0 {
 		t.Errorf("redirected with %q", got)
