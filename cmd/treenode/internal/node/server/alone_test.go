@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/archive"
-	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
@@ -28,8 +28,10 @@ func (c *secureCluster) restartAlone(t *testing.T) {
 // A node that starts without a majority has applied only its snapshot. Diagnosis and stale backups
 // must follow its log, both in what they show and in whom they admit.
 func TestNodeAlone(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
+	synctest.Test(t, testNodeAlone)
+}
+
+func testNodeAlone(t *testing.T) {
 	rootToken := usertoken.New()
 	c, ok := startWithUsers(t, 3, rootToken), expectCode(t, "")
 	root, ctx := c.login(t, 0, rootToken), client.WithEndpoint(t.Context(), c.servers[0].URL())

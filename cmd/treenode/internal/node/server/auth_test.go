@@ -30,6 +30,32 @@ func TestLeaderAuthorizesRaisingGenerations(t *testing.T) {
 	}
 }
 
+// The leader checks the route's rule, and that of every operation, with all that it knows about the caller.
+func TestLeaderAuthorizesWithTheWholeOrigin(t *testing.T) {
+	const route = "placement:traits:update"
+	rules, err := policy.New(policy.Open, []byte(route+": 'user_id:ann and project_id:p and role:r and user_domain_id:d'\n"+policy.WriteConsumers+": '!'"))
+	check(t, err)
+	allowed := Config{Auth: auth.NoAuth{}, Policy: rules}.authorize()
+	claim := fsm.Command{Txn: tree.Txn{Ops: []tree.Op{tree.CreateTrait{}, tree.Claim{}, tree.CreateTrait{}}}}
+	for name, c := range map[string]struct {
+		change func(*cluster.Origin)
+		want   bool
+	}{
+		"a Placement route": {func(*cluster.Origin) {}, true},
+		"another user":      {func(o *cluster.Origin) { o.User = "bob" }, false},
+		"another project":   {func(o *cluster.Origin) { o.Project = "q" }, false},
+		"no role":           {func(o *cluster.Origin) { o.Roles = nil }, false},
+		"no attribute":      {func(o *cluster.Origin) { o.Attributes = nil }, false},
+		"a native route":    {func(o *cluster.Origin) { o.Action = policy.Transact }, false},
+	} {
+		o := cluster.Origin{User: "ann", Project: "p", Roles: []string{"q", "r"}, Attributes: []string{"user_domain_id=d"}, Action: route}
+		c.change(&o)
+		if err := allowed(o, claim); (err == nil) != c.want {
+			t.Errorf("%s: got the error %v, want allowed: %t", name, err, c.want)
+		}
+	}
+}
+
 // The leader applies its own policy to each operation of a transaction, even if the
 // forwarding node's policy is laxer. Through the Placement API, only the route's
 // rule applies.

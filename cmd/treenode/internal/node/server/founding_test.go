@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster/clustertest"
@@ -40,6 +41,10 @@ func (c *secureCluster) restartWithUsers(t *testing.T, users *StoredUsers) *Serv
 
 func TestFoundingFileIsIgnoredOnceThereIsAnAdministrator(t *testing.T) {
 	slowtest.Skip(t)
+	synctest.Test(t, testFoundingFileIsIgnoredOnceThereIsAnAdministrator)
+}
+
+func testFoundingFileIsIgnoredOnceThereIsAnAdministrator(t *testing.T) {
 	token := usertoken.New()
 	c := startWithUsers(t, 1, token)
 	expectCode(t, "")(c.login(t, 0, token).Users(t.Context()))
@@ -76,7 +81,10 @@ func TestBadFoundingFileStopsANodeThatNeedsIt(t *testing.T) {
 }
 
 func TestRecheckOfARemovedTokenIgnoresGuesses(t *testing.T) {
-	slowtest.Skip(t)
+	synctest.Test(t, testRecheckOfARemovedTokenIgnoresGuesses)
+}
+
+func testRecheckOfARemovedTokenIgnoresGuesses(t *testing.T) {
 	token := usertoken.New()
 	c := startWithUsers(t, 1, token)
 	expectCode(t, "")(c.login(t, 0, token).Users(t.Context()))

@@ -19,7 +19,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/clustertest"
+	"github.com/treenode/treenode/internal/simnet"
 	"github.com/treenode/treenode/internal/slowtest"
 	"github.com/treenode/treenode/transport/bareanswer"
 	"github.com/treenode/treenode/transport/certs"
@@ -98,19 +100,46 @@ type secureCluster struct {
 	configs    []Config
 	servers    []*Server
 	log        *logBuffer
+	network    *simnet.Network // nil for real sockets
 }
 
 func startSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureCluster {
 	t.Helper()
-	c := &secureCluster{peers: newAuthority(t), api: newAuthority(t), log: &logBuffer{}}
+	return startSecureOn(t, nil, nodes, changed...)
+}
+
+// simulateSecure is like startSecure, for a test in a synctest bubble. Its peer ports have no TLS.
+func simulateSecure(t *testing.T, nodes int, changed ...func(*Config)) *secureCluster {
+	t.Helper()
+	network := simnet.New(1)
+	simulated := &Simulated{ListenAPI: network.Listen, ListenPeer: network.ListenPeer, Adjust: func(c *cluster.Config) {
+		// Raft's idle traffic would be most of a test's cost.
+		c.Timing.Heartbeat, c.Timing.Election = time.Second, time.Second
+		c.Timing.Lease, c.Timing.Commit = time.Second, 500*time.Millisecond
+	}}
+	simulate := func(c *Config) {
+		c.Simulated, c.Listen = simulated, strings.Replace(c.PeerListen, ":9", ":8", 1)
+		c.pollInterval, c.DiskReserve = 0, 1
+		c.CheckpointInterval = -1 // a checkpoint holds a mutex across calls
+	}
+	return startSecureOn(t, network, nodes, append([]func(*Config){simulate}, changed...)...)
+}
+
+func startSecureOn(t *testing.T, network *simnet.Network, nodes int, changed ...func(*Config)) *secureCluster {
+	t.Helper()
+	c := &secureCluster{network: network, peers: newAuthority(t), api: newAuthority(t), log: &logBuffer{}}
 	until := time.Now().Add(time.Hour)
 	empty, err := c.peers.Revoke(nil, nil, until)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var join []string
-	for range nodes {
-		join = append(join, clustertest.FreeAddr(t))
+	for i := range nodes {
+		if network != nil {
+			join = append(join, fmt.Sprint("127.0.0.1:", 9001+i))
+		} else {
+			join = append(join, clustertest.FreeAddr(t))
+		}
 	}
 	for i, peer := range join {
 		id, dir := fmt.Sprintf("n%d", i+1), t.TempDir()
@@ -163,6 +192,12 @@ func (c *secureCluster) client(t *testing.T, shown ...tls.Certificate) *http.Cli
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(c.api.pair.Cert)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: shown}, DisableKeepAlives: true, ForceAttemptHTTP2: true}
+	if c.network != nil {
+		transport.DisableKeepAlives = false
+		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return c.network.Dial(ctx, "client", addr)
+		}
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport, Timeout: testTimeout}
 }

@@ -2,8 +2,6 @@ package server
 
 import (
 	"bytes"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -13,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -30,9 +29,7 @@ import (
 // login returns a client that talks to one node only.
 func (c *secureCluster) login(t *testing.T, node int, token string) *client.Client {
 	t.Helper()
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(c.api.pair.Cert)
-	cl, err := client.New([]string{c.servers[node].URL()}, client.WithTLS(&tls.Config{RootCAs: pool}), client.WithToken(token), client.WithTimeout(testTimeout))
+	cl, err := client.New([]string{c.servers[node].URL()}, client.WithHTTPClient(c.client(t)), client.WithToken(token), client.WithTimeout(testTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,10 +48,11 @@ func expectCode(t *testing.T, want wire.Code) func(any, error) {
 	}
 }
 
+// startWithUsers starts a simulated cluster whose only user is the administrator root.
 func startWithUsers(t *testing.T, nodes int, adminToken string, changed ...func(*Config)) *secureCluster {
 	t.Helper()
 	file := put(t, filepath.Join(t.TempDir(), "founding.json"), founding.Marshal([]founding.Credential{founding.Admin("root", adminToken)}))
-	return startSecure(t, nodes, append(changed, func(c *Config) {
+	return simulateSecure(t, nodes, append(changed, func(c *Config) {
 		c.Logger.SetLevel(hclog.Trace)
 		c.AuditDir = t.TempDir()
 		c.StoredUsers = &StoredUsers{FoundingFile: file, OtherUsers: func(name string) string { return map[string]string{"nova": "a file"}[name] }}
@@ -62,7 +60,10 @@ func startWithUsers(t *testing.T, nodes int, adminToken string, changed ...func(
 }
 
 func TestStoredUsers(t *testing.T) {
-	slowtest.Skip(t)
+	synctest.Test(t, testStoredUsers)
+}
+
+func testStoredUsers(t *testing.T) {
 	rootToken := usertoken.New()
 	c, ctx, ok := startWithUsers(t, 3, rootToken), t.Context(), expectCode(t, "")
 	root := c.login(t, 0, rootToken)
@@ -170,6 +171,10 @@ func TestStoredUsers(t *testing.T) {
 // The open mode widens neither who manages users nor what an agent may do.
 func TestUsersAndAgentsInOpenMode(t *testing.T) {
 	slowtest.Skip(t)
+	synctest.Test(t, testUsersAndAgentsInOpenMode)
+}
+
+func testUsersAndAgentsInOpenMode(t *testing.T) {
 	open, err := policy.New(policy.Open, nil)
 	if err != nil {
 		t.Fatal(err)
