@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/certs"
+)
+
+func mustSucceed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantTrust checks whether the node that is installed in dir trusts the peer certificates of invitations.
+func wantTrust(t *testing.T, dir, node string, want bool, invitations ...*Invitation) {
+	t.Helper()
+	path := layoutBelow(dir).nodeFile
+	p, err := certs.OpenPeer(node, certs.PeerFiles{CA: path("peer-ca.crt"), Cert: path("peer.crt"), Key: path("peer.key"), CRL: path(peerCRLFile)}, nil)
+	mustSucceed(t, err)
+	for i, inv := range invitations {
+		chain, err := input.Certificates("peer", []byte(inv.Node.PeerCert))
+		mustSucceed(t, err)
+		if err := p.Trusted(chain); (err == nil) != want {
+			t.Errorf("invitation %d, of %s: Trusted() = %v, want trusted: %t", i, inv.Name, err, want)
+		}
+	}
+}
+
+// A revocation covers every certificate of its node. It survives the record's file, later revocations, and an
+// invitation from an older copy of the CA directory.
+func TestRevokedCertificatesStayRevoked(t *testing.T) {
+	a := freeNode(t, "a")
+	c := newTestCluster(t, a, Node{"b", "127.0.0.2", a.Port}, Node{"c", "127.0.0.3", a.Port}, Node{"d", "127.0.0.4", a.Port})
+	caDir, dir := filepath.Join(t.TempDir(), "ca"), t.TempDir()
+	mustSucceed(t, c.Create(caDir))
+	revoked := []*Invitation{mustInvite(t, c, "b"), mustInvite(t, c, "b"), mustInvite(t, c, "c")}
+	kept := mustInvite(t, c, "d")
+	for _, name := range []string{"b", "c"} {
+		mustSucceed(t, c.revokeCertificates(name))
+		mustSucceed(t, c.Save())
+		var err error
+		c, err = OpenCluster(caDir)
+		mustSucceed(t, err)
+		c.Close()
+	}
+	c.Nodes = c.Nodes[:1] // join contacts every node
+	for range 2 {
+		mustSucceed(t, join(t, mustInvite(t, c, "a"), dir))
+		wantTrust(t, dir, "a", false, revoked...)
+		wantTrust(t, dir, "a", true, kept)
+		c.peerCRL = nil // as in an older copy
+	}
+
+	l := layoutBelow(dir)
+	for _, private := range []string{caDir, l.NodeConfig, l.AgentConfig} {
+		for path, state := range snapshot(t, private) {
+			if mode := state[:10]; !strings.HasSuffix(mode, "------") {
+				t.Errorf("%s has the mode %s, want access only for its owner", path, mode)
+			}
+		}
+	}
+	options, err := os.ReadFile(l.nodeOptions())
+	mustSucceed(t, err)
+	for _, want := range []string{"auth: tokens", "tls_cert: ", "tls_key: ", "peer_ca: ", "peer_cert: ", "peer_key: ", "peer_crl: "} {
+		if !strings.Contains(string(options), "\n"+want) {
+			t.Errorf("got the options\n%s\nwant a line with %q", options, want)
+		}
+	}
+}
+
+func TestRevokeLocksOutOnlyItsMachine(t *testing.T) {
+	node := storetest.New()
+	server := httptest.NewUnstartedServer(api.New(node, api.Config{Auth: agentAuth{node}, OtherUsers: func(string) string { return "" }}))
+	port := server.Listener.Addr().(*net.TCPAddr).Port
+	c := newTestCluster(t, Node{"a", "127.0.0.1", port})
+	secrets := mustInvite(t, c, "a").Node
+	cert, err := tls.X509KeyPair([]byte(secrets.APICert), []byte(secrets.APIKey))
+	mustSucceed(t, err)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
+	server.StartTLS()
+	defer server.Close()
+	// The machine b has a certificate and join tokens, but is not a member yet.
+	issued, err := c.nodeSecrets(Node{"b", "127.0.0.1", port})
+	mustSucceed(t, err)
+	c.Machines["b"] = Machine{PeerCerts: []string{issued.PeerCert}, Invited: time.Now()}
+	later := time.Now().Add(time.Hour)
+	node.Describe = []cluster.Member{{RaftID: "a@1", NodeID: "a", Peer: c.Nodes[0].Peer(), API: server.URL, Voter: true, Healthy: true, Leader: true}}
+	node.Tokens = []cluster.JoinToken{{ID: "b1", Node: "b", Expires: later}, {ID: "c1", Node: "c", Expires: later}, {ID: "b2", Node: "b", Expires: later}}
+	connect := func([]string) (*client.Client, error) { return c.AdminLogin().NewClient(client.WithToken("admin")) }
+	admin, err := connect(nil)
+	mustSucceed(t, err)
+	defer admin.Close()
+	for _, host := range []string{"a", "b"} {
+		_, err := admin.IssueAgentToken(t.Context(), host)
+		mustSucceed(t, err)
+	}
+
+	wasNode, err := c.Revoke(t.Context(), InviteRequest{Name: "b", Connect: connect, Warn: func(string) {}})
+	if err != nil || !wasNode || c.peerCRL == nil {
+		t.Errorf("got %t, %v and the revocation list %q, want a revoked node", wasNode, err, c.peerCRL)
+	}
+	if got, want := node.Calls(), []string{"revoke join token b1", "revoke join token b2", "remove b"}; !slices.Equal(got, want) {
+		t.Errorf("got the calls %q, want %q", got, want)
+	}
+	if users, err := admin.Users(t.Context()); err != nil || len(users) != 1 || users[0].Name != "agent:a" {
+		t.Errorf("got the users %+v and the error %v, want only agent:a", users, err)
+	}
+}
