@@ -133,6 +133,7 @@ func (a *admission) admit(ctx, outer context.Context) error {
 	}
 	entries, err := a.store()
 	if err != nil {
+		a.server.dir.withdraw(a.Orders, 0) // the orders may exist if only a sync has failed
 		return err
 	}
 	var recordedIn string
