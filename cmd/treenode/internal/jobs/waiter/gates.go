@@ -50,7 +50,7 @@ func (s *server) watchGates(ctx context.Context) {
 			return
 		}
 		var next <-chan time.Time
-		if len(accounts) > 0 {
+		if len(accounts) > 0 || len(predecessors) > 0 { // a job whose file could not be read is in no account
 			next = time.After(min(max(time.Since(changed)/8, minGatePause), maxGatePause))
 		}
 		select {
