@@ -17,11 +17,14 @@ func syncFileSystem(dir string) error {
 	return errors.Join(os.NewSyscallError("syncfs", unix.Syncfs(int(file.Fd()))), file.Close())
 }
 
+// geteuid is replaced by tests.
+var geteuid = os.Geteuid
+
 // isSameUser reports whether the other end of a connection is a process of this one's user.
 func isSameUser(conn *net.UnixConn) (same bool) {
 	raw, err := conn.SyscallConn()
 	return err == nil && raw.Control(func(fd uintptr) {
 		peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-		same = err == nil && int(peer.Uid) == os.Geteuid()
+		same = err == nil && int(peer.Uid) == geteuid()
 	}) == nil && same
 }
