@@ -1,12 +1,17 @@
 package waiter
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,11 +37,13 @@ import (
 
 const (
 	siteHost = "b0000000-0000-4000-8000-000000000001"
+	// siteTicket is the ticket of every claim that waits.
+	siteTicket = "0-b0000000-0000-4000-8000-000000000002"
 	// settleTime is enough for a waiter to start all jobs of a test.
 	settleTime = 15 * time.Second
 )
 
-var errKilled = errors.New("the waiter was killed")
+var errStep = errors.New("the step has failed, or the waiter was killed")
 
 // site is a cluster with one machine, and the directory of a user's waiter there.
 type site struct {
@@ -58,9 +65,24 @@ type site struct {
 	durable map[string][]byte
 	// starts counts the starts of each job or part, by its label.
 	starts map[string]int
+	// launches has the latest start of each job, by its ID.
+	launches map[string]launch
+	// declines is the number of offers that the machine has yet to decline.
+	declines int
+	// While full is set, every claim must wait. ticket is from the latest claim that had to wait.
+	full   bool
+	ticket string
 	// The waiter is killed at the step killAt, and afterKill is called.
 	steps, killAt int
 	afterKill     func(*site)
+	// The step failAt fails, but the waiter lives on.
+	failAt int
+}
+
+// launch is what the machine gets for a job.
+type launch struct {
+	*dispatch.Start
+	flags, env []string
 }
 
 func inSite(t *testing.T, test func(*site)) {
@@ -68,7 +90,7 @@ func inSite(t *testing.T, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		// Request IDs advance the store's time, and package uuid keeps them rising from one test to the next.
 		time.Sleep(time.Until(time.Unix(uuid.Must(uuid.NewV7()).Time().UnixTime())) + time.Second)
-		s := &site{t: t, dir: t.TempDir(), work: t.TempDir(), durable: map[string][]byte{}, starts: map[string]int{}}
+		s := &site{t: t, dir: t.TempDir(), work: t.TempDir(), durable: map[string][]byte{}, starts: map[string]int{}, launches: map[string]launch{}}
 		s.newCluster("first")
 		test(s)
 		s.kill(nil)
@@ -122,6 +144,21 @@ func (s *site) kill(after func(*site)) {
 	}
 }
 
+// locked calls f between two steps of the waiter, once the waiter has nothing left to do for the moment.
+func (s *site) locked(f func()) {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Errorf("got %v, want no error", err)
+	}
+}
+
 // revive returns the waiter, which it starts if necessary.
 func (s *site) revive() *testWaiter {
 	synctest.Wait()
@@ -170,9 +207,16 @@ func (s *site) settle() {
 
 // submit submits the jobs 1 to n, after change has changed each order. printErr is the result of printing their IDs.
 func (s *site) submit(n int, change func(*Order), printErr error) error {
-	submission := &Submission{RemoveLogs: make([]bool, n)}
-	for i := range n {
-		id := fmt.Sprintf("%08d", i+1)
+	return s.send(s.newSubmission(1, n, change), printErr)
+}
+
+func idOf(n int) string { return fmt.Sprintf("%08d", n) }
+
+// newSubmission returns a submission of the jobs first to last. change may be nil.
+func (s *site) newSubmission(first, last int, change func(*Order)) *Submission {
+	submission := &Submission{RemoveLogs: make([]bool, last-first+1)}
+	for n := first; n <= last; n++ {
+		id := idOf(n)
 		o := &Order{Area: s.work, Description: order.Description{
 			Job:     order.Job{ID: id, Lease: time.Minute, Dir: []byte(s.work), Log: []byte(filepath.Join(s.work, id))},
 			Request: wire.FindClaim{Name: "train", Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}}},
@@ -185,6 +229,10 @@ func (s *site) submit(n int, change func(*Order), printErr error) error {
 		}
 		submission.Orders = append(submission.Orders, o)
 	}
+	return submission
+}
+
+func (s *site) send(submission *Submission, printErr error) error {
 	reach := func(context.Context) (net.Conn, error) { return s.revive().dial(), nil }
 	return submission.Send(s.t.Context(), reach, func(string) {}, func(Accepted) error { return printErr })
 }
@@ -193,6 +241,13 @@ func (s *site) submit(n int, change func(*Order), printErr error) error {
 func (s *site) run(start *dispatch.Start) (*lifecycle.Declined, error) {
 	ctx, offer := s.t.Context(), start.Offer
 	consumer := offer.Chosen.Consumer
+	if o := s.durableOrder(start.ID); o.Offer == nil || o.Offer.Chosen.Consumer != consumer {
+		s.t.Errorf("%s: got the durable offer %+v, want the one that the machine has, of the claim %s", start.Label(), o.Offer, consumer)
+	}
+	if s.declines > 0 {
+		s.declines--
+		return &lifecycle.Declined{Reason: "the machine is not ready"}, nil
+	}
 	_, err := s.machine.Txn(ctx, wire.Txn{Ops: []wire.Op{
 		{HandOver: &wire.HandOver{Consumer: consumer, From: offer.Holder, To: offer.Holder + 1}},
 		{StartJob: &wire.StartJob{Job: offer.Job, Consumer: consumer, Machine: "box"}},
@@ -219,6 +274,14 @@ func (s *site) run(start *dispatch.Start) (*lifecycle.Declined, error) {
 		s.t.Errorf("cannot end %s: %v", start.Label(), err)
 	}
 	return nil, err
+}
+
+// durableOrder returns what a power cut would leave of an order, which may be the zero value. The caller holds mu.
+func (s *site) durableOrder(id string) (o Order) {
+	if text := s.durable[Dir(s.dir).path(id+orderSuffix)]; text != nil {
+		s.must(json.Unmarshal(text, &o))
+	}
+	return o
 }
 
 // wantStarts checks that exactly the given jobs and parts have started, once each, and that no order is left.
@@ -274,11 +337,11 @@ func (w *testWaiter) step(f func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.survives() {
-		return errKilled
+		return errStep
 	}
 	err := f()
 	if !w.survives() {
-		return errKilled
+		return errStep
 	}
 	return err
 }
@@ -289,7 +352,7 @@ func (w *testWaiter) survives() bool {
 	}
 	w.steps++
 	if w.steps != w.killAt {
-		return true
+		return w.steps != w.failAt
 	}
 	w.die()
 	w.afterKill(w.site)
@@ -301,7 +364,7 @@ func (w *testWaiter) unlessDead(f func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ctx.Err() != nil {
-		return errKilled
+		return errStep
 	}
 	return f()
 }
@@ -328,7 +391,11 @@ func (w *testWaiter) Remove(path string) error {
 }
 
 func (w *testWaiter) SyncDir(string) error {
-	return w.unlessDead(func() error {
+	do := w.unlessDead
+	if w.failAt > 0 { // a kill here is like a kill at the step before or after, but a failure is not
+		do = w.step
+	}
+	return do(func() error {
 		maps.DeleteFunc(w.durable, func(path string, _ []byte) bool {
 			_, err := os.Stat(path)
 			return err != nil
@@ -343,8 +410,9 @@ func (w *testWaiter) Connect(context.Context, dispatch.Command) (dispatch.Pipes,
 	return dispatch.Pipes{}, errors.ErrUnsupported
 }
 
-func (w *testWaiter) Run(_ context.Context, start *dispatch.Start, _, _ []string) (declined *lifecycle.Declined, err error) {
+func (w *testWaiter) Run(_ context.Context, start *dispatch.Start, flags, env []string) (declined *lifecycle.Declined, err error) {
 	err = w.step(func() error {
+		w.launches[start.ID] = launch{start, flags, env}
 		declined, err = w.run(start)
 		return err
 	})
@@ -352,11 +420,38 @@ func (w *testWaiter) Run(_ context.Context, start *dispatch.Start, _, _ []string
 }
 
 func (w *testWaiter) RoundTrip(r *http.Request) (resp *http.Response, err error) {
+	if w.mustWait(r) { // the store would wait while mu is held, which stops the clock
+		if !lifecycle.Pause(r.Context(), 2*time.Second) {
+			return nil, r.Context().Err()
+		}
+		reply := httptest.NewRecorder()
+		reply.Header().Set("Content-Type", "application/json")
+		w.must(json.NewEncoder(reply).Encode(wire.Result{Waiting: &wire.Waiting{Ticket: siteTicket, Cause: "room"}}))
+		return reply.Result(), nil
+	}
 	err = w.unlessDead(func() error {
 		resp, err = w.store.RoundTrip(r)
 		return err
 	})
 	return resp, err
+}
+
+// mustWait reports whether a request is for a claim that would wait, because the machine is full or is avoided.
+func (w *testWaiter) mustWait(r *http.Request) bool {
+	if r.URL.Path != "/v1/claims" || r.URL.Query().Has(wire.ParamDryRun) {
+		return false
+	}
+	body, err := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	var claim wire.ClaimRequest
+	w.must(cmp.Or(err, json.Unmarshal(body, &claim)))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.ctx.Err() != nil || claim.Find == nil || (!w.full && len(claim.Find.Question.Avoid) == 0) {
+		return false
+	}
+	w.ticket = claim.Find.Ticket
+	return true
 }
 
 func (w *testWaiter) dial() net.Conn {

@@ -4,17 +4,22 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order/ordertest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -203,6 +208,80 @@ func TestDirIsPrivate(t *testing.T) {
 		}
 		if got := d.isPrivate(); got != c.want {
 			t.Errorf("the mode %v below %v: got %v, want %v", c.dir, c.parent, got, c.want)
+		}
+	}
+}
+
+// Whoever can change an order can run commands as the waiter's user.
+func TestWaiterDoesNotUseADirectoryThatOthersCanChange(t *testing.T) {
+	t.Cleanup(func() { flock = syscall.Flock })
+	flock = func(int, int) error { return syscall.ENOLCK } // if a check fails, still no waiter starts
+	t.Setenv("HOME", t.TempDir())
+	d, err := openDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(d.path()); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("got the new directory %v and the error %v, want the mode 0700", info, err)
+	}
+	link := Dir(filepath.Dir(d.path()) + "/link")
+	if err := os.Symlink(d.path(), link.path()); err != nil || link.isPrivate() {
+		t.Errorf("got the error %v, or a symbolic link that counts as private; want neither", err)
+	}
+	writeFile(t, d.path(idOf(1)+orderSuffix), "")
+	if err := os.Chmod(d.path(), 0o720); err != nil {
+		t.Fatal(err)
+	}
+	if err := Revive(t.Context()); err == nil || !strings.Contains(err.Error(), "chmod") {
+		t.Errorf("got %v from Revive, want an error about the directory's mode", err)
+	}
+	if err := Main(t.Context(), d, System{}); err != nil {
+		t.Errorf("got %v from the waiter, want it to exit without an error", err)
+	}
+	expectFiles(t, d.path(), idOf(1)+orderSuffix)
+
+	for owner, want := range map[int]bool{os.Getuid(): true, os.Getuid() + 1: false} {
+		if got := isOwn(fs.Stat(fstest.MapFS{"d": {Mode: fs.ModeDir, Sys: &syscall.Stat_t{Uid: uint32(owner)}}}, "d")); got != want {
+			t.Errorf("a directory of user %d: got that it is ours: %v, want %v", owner, got, want)
+		}
+	}
+}
+
+func TestOrdersArePrivateFiles(t *testing.T) {
+	d := newStore(t)
+	for name, write := range map[string]func(string, []byte) error{"Write": OSDisk{}.Write, "Replace": OSDisk{}.Replace} {
+		err := write(d.path(name), nil)
+		if info, statErr := os.Stat(d.path(name)); statErr != nil || info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s: got the file %v and the error %v, want one without rights for others", name, info, errors.Join(err, statErr))
+		}
+	}
+}
+
+func TestOnlyAPrivateLogShowsTheArguments(t *testing.T) {
+	o := sampleOrder()
+	o.CommandLine, o.Job.Log = []byte("train --key hidden"), []byte(filepath.Join(t.TempDir(), "log"))
+	if got := o.firstLine(); strings.Contains(got, "hidden") {
+		t.Errorf("for a log that does not exist yet: got %q, want no argument", got)
+	}
+	writeFile(t, string(o.Job.Log), "")
+	for mode, want := range map[os.FileMode]bool{0o600: true, 0o640: false, 0o604: false} {
+		if err := os.Chmod(string(o.Job.Log), mode); err != nil {
+			t.Fatal(err)
+		}
+		if got := o.firstLine(); strings.Contains(got, "hidden") != want {
+			t.Errorf("with the mode %v: got %q, want the arguments: %v", mode, got, want)
+		}
+	}
+}
+
+// A job that got the client of another connection would act with another user's token, or in another cluster.
+func TestEachFieldOfAConnectionSeparatesAccounts(t *testing.T) {
+	full := Order{Connection: ordertest.Filled[Connection]()}
+	for field := range reflect.TypeFor[Connection]().Fields() {
+		other := full
+		reflect.ValueOf(&other.Connection).Elem().FieldByIndex(field.Index).SetZero()
+		if entryOf(&other).account == entryOf(&full).account {
+			t.Errorf("a connection with another %s has the same account, want its own", field.Name)
 		}
 	}
 }

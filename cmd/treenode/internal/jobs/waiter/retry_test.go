@@ -2,6 +2,7 @@ package waiter
 
 import (
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/transport/wire"
@@ -20,6 +21,7 @@ func TestChooseRetries(t *testing.T) {
 		"lost":           {record: wire.Job{State: wire.JobLost}, byID: true},
 		"withdrawn":      {record: wire.Job{State: wire.JobCanceled}, order: Order{Withdrawn: true}},
 		"start undone":   {record: wire.Job{State: wire.JobCanceled}, order: Order{Started: true}, restored: true, byID: true},
+		"start recorded": {record: wire.Job{State: wire.JobFailed, StartedAt: new(time.Now())}, order: Order{Started: true}, restored: true, byName: true, byID: true},
 		"never started":  {record: wire.Job{State: wire.JobCanceled}, restored: true, byName: true, byID: true},
 	} {
 		c.record.ID, c.record.Log = id, "/log"

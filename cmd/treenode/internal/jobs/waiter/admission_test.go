@@ -1,0 +1,130 @@
+package waiter
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// wantAllOrNone checks that the jobs 1 to n have started if their submission has succeeded, and that none has if it has failed.
+func (s *site) wantAllOrNone(n int, result error) {
+	s.t.Helper()
+	s.makeRoom()
+	s.settle()
+	var labels []string
+	for i := 1; i <= n && result == nil; i++ {
+		labels = append(labels, "job "+idOf(i))
+	}
+	s.wantStarts(labels...)
+}
+
+// A write can fail after it has taken effect, as when its directory cannot be synced.
+func TestJobsThatCannotBeStoredNeverStart(t *testing.T) {
+	for _, jobs := range []int{1, 2} {
+		for step, failed := 1, true; failed && !t.Failed(); step++ {
+			inSite(t, func(s *site) {
+				s.crowded, s.failAt = true, step
+				err := s.submit(jobs, nil, nil)
+				s.kill(func(s *site) {
+					failed = s.steps >= step
+					s.failAt = 0
+				})
+				if failed != (err != nil) {
+					s.t.Errorf("%d jobs with a failure at step %d: got %v, want an error: %v", jobs, step, err, failed)
+				}
+				s.wantAllOrNone(jobs, err)
+			})
+		}
+	}
+}
+
+// "treenode cancel" needs the records of parked jobs as soon as their IDs are printed.
+func TestAcceptedJobsHaveRecordsAfterPowerCutAtAnyStep(t *testing.T) {
+	killAtEachStep(t, (*site).cutPower, func(s *site) {
+		s.crowded = true
+		s.must(s.submit(2, nil, nil))
+		s.wantWaitingRecords(idOf(1), idOf(2))
+	})
+}
+
+// loseAnswersToTransactions is a fault that makes the waiter withdraw jobs whose records exist.
+func loseAnswersToTransactions(store http.Handler, w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/v1/txn" || r.URL.Query().Has(wire.ParamDryRun) {
+		store.ServeHTTP(w, r)
+		return
+	}
+	store.ServeHTTP(httptest.NewRecorder(), r)
+	clienttest.Refuse(wire.CodeInternal)(store, w, r)
+}
+
+func TestWithdrawalIsAllOrNoneAfterPowerCutAtAnyStep(t *testing.T) {
+	cutPowerAndRecover := func(s *site) {
+		s.cutPower()
+		s.store.Always(nil)
+	}
+	killAtEachStep(t, cutPowerAndRecover, func(s *site) {
+		s.crowded = true
+		s.store.Always(loseAnswersToTransactions)
+		err := s.submit(2, nil, nil)
+		s.locked(func() { s.store.Always(nil) })
+		s.wantAllOrNone(2, err)
+		if !errors.Is(err, lifecycle.ErrIDTaken) { // without an order, the waiter cannot tell whose the records are
+			s.wantWaitingRecords()
+		}
+	})
+}
+
+// An empty selection would select all of the user's jobs. A withdrawn retry stands for the failure that it has replaced, so
+// it must go on counting, and may be retried.
+func TestWithdrawalCancelsOnlyItsJobsAndDismissesOnlyFirstAttempts(t *testing.T) {
+	inSite(t, func(s *site) {
+		ctx, others := s.t.Context(), s.newSubmission(4, 6, nil).Orders
+		_, err := s.machine.Txn(ctx, wire.Txn{Ops: []wire.Op{
+			{EndJob: &wire.EndJob{Job: others[0].Record(), State: wire.JobFailed, ExitCode: 1}},
+			{EndJob: &wire.EndJob{Job: others[1].Record(), State: wire.JobFailed, ExitCode: 1}},
+			{SubmitJob: new(others[2].Record())},
+		}})
+		submission, errPrint := s.newSubmission(1, 3, nil), errors.New("broken pipe")
+		submission.Orders[1].RetryOf = idOf(4)
+		if err := s.send(submission, errPrint); !errors.Is(err, errPrint) {
+			s.t.Errorf("got %v from the submission, want %v", err, errPrint)
+		}
+		s.settle()
+		s.must(errors.Join(err, Withdraw(ctx, s.machine, nil), Withdraw(ctx, s.machine, submission.Orders[1:2])))
+		s.wantStates(wire.JobCanceled, wire.JobCanceled, wire.JobCanceled, wire.JobFailed, wire.JobFailed, wire.JobWaiting)
+		list, err := s.machine.Jobs(ctx, wire.JobQuery{})
+		s.must(err)
+		for _, j := range list.Jobs {
+			o := Dir(s.dir).find(j.ID)
+			if want := j.ID == idOf(1) || j.ID == idOf(3); j.Dismissed != want || (o != nil && o.Withdrawn) != want {
+				s.t.Errorf("job %s: got dismissed: %v, and the order %+v; want it dismissed and withdrawn: %v", j.ID, j.Dismissed, o, want)
+			}
+		}
+	})
+}
+
+// The job that has the ID must keep its order and its record.
+func TestTakenIDIsRejectedAnywhereInASweep(t *testing.T) {
+	for name, forget := range map[string]func(*site){
+		"only the order exists":  (*site).restore,
+		"only the record exists": func(s *site) { s.must(OSDisk{}.Remove(Dir(s.dir).path(idOf(3) + orderSuffix))) },
+	} {
+		inSite(t, func(s *site) {
+			s.crowded = true
+			s.must(s.send(s.newSubmission(3, 3, nil), nil))
+			s.kill(forget)
+			for first := 1; first <= 3; first++ {
+				if err := s.send(s.newSubmission(first, first+2, nil), nil); !errors.Is(err, lifecycle.ErrIDTaken) {
+					s.t.Errorf("%s: got %v for the jobs from %d on, want %v", name, err, first, lifecycle.ErrIDTaken)
+				}
+			}
+			s.settle()
+			s.wantWaitingRecords(idOf(3))
+		})
+	}
+}
