@@ -2,10 +2,13 @@ package order
 
 import (
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order/ordertest"
+	"github.com/treenode/treenode/internal/jobfield"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestRetryKeepsEveryField(t *testing.T) {
@@ -39,6 +42,29 @@ func TestEveryFieldHasAFixedKey(t *testing.T) {
 			if key, _, _ := strings.Cut(field.Tag.Get("json"), ","); key == "" || key == "-" || !field.IsExported() {
 				t.Errorf("%v.%s: got the JSON key %q, want an exported field with a key of its own", described, field.Name, key)
 			}
+		}
+	}
+}
+
+func TestNextPartKeepsEveryFieldButItsPlaceAndPredecessors(t *testing.T) {
+	old, want := ordertest.Filled[Description](), ordertest.Filled[Description]()
+	want.Job.Part, want.Job.Copy.Continues = 2, old.Job.ID
+	want.Request.Ticket, want.After, want.AfterFile = "", "", ""
+	if got := old.NextPart(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
+	}
+}
+
+// The waiter and the store must agree on the last part, or the job would wait for a part that nobody starts.
+func TestRecordAndWaiterAgreeOnTheParts(t *testing.T) {
+	for part, want := range map[int]bool{1: true, 2: true, 3: false} {
+		d := Description{Requeue: 2, Job: Job{Part: part}}
+		fields := wire.JobFields{strconv.Itoa(jobfield.Part): strconv.Itoa(part), strconv.Itoa(jobfield.MaxParts): "3"}
+		record := d.Record()
+		changed := record
+		SetField(&changed, jobfield.Interrupted, "1") // this must not change the original
+		if d.HasPartsLeft() != want || !reflect.DeepEqual(record.Fields, &fields) {
+			t.Errorf("part %d: got parts left: %v, and the fields %v; want %v and %v", part, d.HasPartsLeft(), record.Fields, want, fields)
 		}
 	}
 }
