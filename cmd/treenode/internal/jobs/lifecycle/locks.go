@@ -93,8 +93,8 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	case details.Hold.LeaseSeconds != 0:
 		return "", fmt.Errorf("the claim %s belongs to a running job, and ends with that job. Create a separate claim with \"treenode claim new\"", r.claim)
 	}
-	if r.mayNotRenew(ctx, details.Hold.Consumer) {
-		return "", fmt.Errorf("the claim %s is not yours: you may see it, but not use it. Create your own with \"treenode claim new\"", r.claim)
+	if err := r.checkRenewal(ctx, details.Hold.Consumer); err != nil {
+		return "", err
 	}
 	held := r.client.WatchClaim(details, client.HoldOptions{Persistent: true, Unconfirmed: r.events.Unconfirmed})
 	r.held = held
@@ -134,17 +134,25 @@ func (r *runner) lockExisting(ctx context.Context) (State, error) {
 	return "", &Error{Code: process.CodeLost, Err: errLost}
 }
 
-// mayNotRenew reports whether an existing claim is known to be beyond the user's rights. Renewals report such a
-// claim as gone, so the command would be stopped just after its start. learnEnd reports any other problem.
-func (r *runner) mayNotRenew(ctx context.Context, consumer string) bool {
+// checkRenewal returns an error if an existing claim is known to be beyond the user's rights, or to have ended during the
+// check of its GPUs. Renewals report both as gone, so the command would be stopped just after its start. learnEnd reports
+// any other problem.
+func (r *runner) checkRenewal(ctx context.Context, consumer string) error {
 	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	renewed, err := r.client.RenewHolds(ctx, []string{consumer})
 	if err != nil || renewed.Time.IsZero() || len(renewed.Holds) > 0 {
-		return false
+		return nil
 	}
 	_, err = r.client.DescribeClaim(ctx, consumer, "")
-	return err == nil
+	if err == nil {
+		return fmt.Errorf("the claim %s is not yours: you may see it, but not use it. Create your own with \"treenode claim new\"", r.claim)
+	}
+	// Members of a project get "forbidden" for a claim that does not exist.
+	if code := client.CodeOf(err); code == wire.CodeConsumerNotFound || code == wire.CodeForbidden {
+		return &Error{Code: process.CodeLost, Err: errLost}
+	}
+	return nil
 }
 
 // learnEnd asks how much time an existing claim has left. Without that, a job that loses its connection just
