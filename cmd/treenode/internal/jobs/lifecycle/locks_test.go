@@ -62,14 +62,11 @@ func (m oneBusyGPU) Check(_ context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU, e
 }
 
 func TestJobDoesNotStartIfAnyOfItsGPUsIsInUse(t *testing.T) {
-	const secondGPU = "00000000-0000-4000-8000-000000000003"
 	for _, cause := range []string{"lock", "process", "memory"} {
-		for _, provider := range []string{gpuUUID, secondGPU} {
+		for _, provider := range []string{gpuUUID, secondGPUUUID} {
 			t.Run(cause+" on "+provider, func(t *testing.T) {
-				simulate(t, func(t *testing.T, b *box) {
-					b.must(b.admin.CreateProvider(t.Context(), wire.CreateProvider{UUID: secondGPU, Name: "gpu-1", Parent: hostUUID}))
-					b.must(b.admin.SetInventories(t.Context(), secondGPU, map[string]wire.Inventory{gpu.Class: {Total: 1}, "CUSTOM_HARDWARE_ID": {Total: 1}}))
-					b.must(b.admin.SetResources(t.Context(), secondGPU, map[string][]wire.Device{"CUSTOM_HARDWARE_ID": {{Identifier: "gpu:GPU-1"}}}))
+				simulate(t, func(_ *testing.T, b *box) {
+					b.addSecondGPU(hostUUID)
 					machine := oneBusyGPU{box: b, provider: provider, cause: cause}
 					request := wire.FindClaim{Question: wire.Question{GPUs: &wire.GPUs{Count: 2}}}
 					machine.wantRefusal(request)
