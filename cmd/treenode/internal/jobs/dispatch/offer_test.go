@@ -20,10 +20,15 @@ type fakeProcesses struct {
 	declined       *lifecycle.Declined
 	err            error
 	logins, orders int
+	// command is the argument of the latest Connect. start, flags and env are those of the latest Run.
+	command    Command
+	start      *Start
+	flags, env []string
 }
 
-func (p *fakeProcesses) Connect(ctx context.Context, _ Command) (Pipes, error) {
+func (p *fakeProcesses) Connect(ctx context.Context, c Command) (Pipes, error) {
 	p.logins++
+	p.command = c
 	theirIn, in := io.Pipe()
 	out, theirOut := io.Pipe()
 	exitCode := make(chan int, 1)
@@ -37,8 +42,9 @@ func (p *fakeProcesses) Connect(ctx context.Context, _ Command) (Pipes, error) {
 	return Pipes{In: in, Out: out, Wait: func() int { return <-exitCode }}, nil
 }
 
-func (p *fakeProcesses) Run(context.Context, *Start, []string, []string) (*lifecycle.Declined, error) {
+func (p *fakeProcesses) Run(_ context.Context, start *Start, flags, env []string) (*lifecycle.Declined, error) {
 	p.orders++
+	p.start, p.flags, p.env = start, flags, env
 	return p.declined, p.err
 }
 
@@ -47,13 +53,25 @@ func (l *lab) offerTo(machine string, p *fakeProcesses, offering error) error {
 	l.hosts.Processes = p
 	f := l.newJob("work")
 	f.Offering = func(string, lifecycle.OfferedJob) error { return offering }
+	return l.offer(l.t.Context(), l.onBothMachines(f), machine)
+}
+
+// onBothMachines initializes a job's fleet, and returns it.
+func (l *lab) onBothMachines(f *Fleet) *Fleet {
 	f.Init(l.t.Context(), []Machine{{Name: "gpu-1", UUID: localUUID}, {Name: "gpu-2", UUID: remoteUUID}})
+	return f
+}
+
+var testOffer = lifecycle.OfferedJob{Offer: client.Offer{Cluster: "c", Holder: 7}, Recorded: true}
+
+// offer is offerTo for a given job.
+func (l *lab) offer(ctx context.Context, f *Fleet, machine string) error {
 	claim := client.ClaimDetails{Machines: map[string]string{"pool": "storage", "card": machine}}
 	claim.Hold.Allocations = []wire.ChosenAllocation{
 		{Provider: "pool", Resources: map[string]int64{"DISK_GB": 1}}, {Provider: "card", Resources: map[string]int64{"PGPU": 1}},
 	}
 	defer synctest.Wait()
-	return f.Offer(l.t.Context(), lifecycle.OfferedJob{}, claim)
+	return f.Offer(ctx, testOffer, claim)
 }
 
 // The waiter takes a declined offer as proof that the job has not started.

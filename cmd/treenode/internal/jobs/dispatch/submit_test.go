@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 )
@@ -66,6 +67,12 @@ func TestCompare(t *testing.T) {
 	if p := attached.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Records: true}); p == nil || !strings.Contains(p.Text, "too old for --attach. Upgrade") {
 		t.Errorf("got the problem %+v for an attached job, want that the machine is too old", p)
 	}
+	for _, job := range []order.Job{{Part: 1}, {Needs: order.Needs{Image: new(container.Image)}}, {Copy: &projectcopy.Copy{Suffix: "-a"}}} {
+		demanding := &Fleet{Job: &job, Client: f.Client, Self: f.Self}
+		if p := demanding.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Copies: true}); p == nil || !strings.Contains(p.Text, "too old") {
+			t.Errorf("got the problem %+v for the job %+v, want that the machine is too old", p, job)
+		}
+	}
 	if p := f.compare(m, Identity{Host: "h", User: "ann", Cluster: "c", Records: true}); p != nil {
 		t.Errorf("got %+v, want no problem", p)
 	}
@@ -76,6 +83,9 @@ func TestOddHostNameNeverReachesSSH(t *testing.T) {
 	for _, name := range []string{"-oProxyCommand=true", "root@gpu-1", "ssh://gpu-1", "a;b", "a b", "$(true)", "a\n", ""} {
 		if _, p := new(Fleet).exchange(t.Context(), &machine{Machine: Machine{Name: name, UUID: "h"}}, nil); p == nil || !strings.Contains(p.Text, "not a host name") {
 			t.Errorf("%q: got %+v, want it rejected", name, p)
+		}
+		if _, err := Dial[string](t.Context(), name, "logs", false, ""); err == nil || err.Error() != notHostName {
+			t.Errorf("%q: Dial has returned %v, want the name rejected", name, err)
 		}
 	}
 }
@@ -113,7 +123,11 @@ func TestFleetUsesTheNewClusterIDAfterARestore(t *testing.T) {
 
 func TestPortable(t *testing.T) {
 	kept := []string{"PATH=/bin", "HOSTS=a", "XDG_CONFIG_HOME=/c", "TOKEN=SSH_x"}
-	if got := Portable(append([]string{"SSH_AUTH_SOCK=/s", "HOST=a", "XDG_SESSION_ID=1", "DISPLAY=:0"}, kept...)); !slices.Equal(got, kept) {
+	local := []string{
+		"SSH_AUTH_SOCK=/s", "KRB5CCNAME=/k", "HOST=a", "XDG_SESSION_ID=1", "DISPLAY=:0", "TREENODE_RUN_DIR=/r", "TREENODE_CONSUMER=c", "TREENODE_FENCE=1",
+		"CUDA_VISIBLE_DEVICES=0", "NVIDIA_VISIBLE_DEVICES=0", "ROCR_VISIBLE_DEVICES=0", "HIP_VISIBLE_DEVICES=0",
+	}
+	if got := Portable(append(local, kept...)); !slices.Equal(got, kept) {
 		t.Errorf("got %q, want %q", got, kept)
 	}
 }
