@@ -22,3 +22,14 @@ func TestConfirmWithTokenOnStandardInput(t *testing.T) {
 		t.Errorf("got confirmation %v and %q, want none, and the advice to add --yes", confirmed, errs.String())
 	}
 }
+
+func TestOnlyYesConfirms(t *testing.T) {
+	for answer, want := range map[string]bool{"y\n": true, " YES \n": true, "": false, "\n": false, "n\n": false, "yesterday\n": false, "no\nyes\n": false} {
+		cmd := AddFlags(&cobra.Command{})
+		cmd.SetIn(strings.NewReader(answer))
+		cmd.SetOut(new(strings.Builder))
+		if got := Offline(cmd, "").Confirm("Remove?"); got != want {
+			t.Errorf("the answer %q: got %t, want %t", answer, got, want)
+		}
+	}
+}

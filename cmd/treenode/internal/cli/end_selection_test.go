@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// endable is a job or a claim that a command may end. Its ID begins with the initial of its person, and has a digit that
+// tells its kind.
+type endable struct {
+	id, name, user, login string
+	// host is empty for a waiting job. A claim with a lease is a running job's.
+	host              string
+	lease, forSeconds int64
+}
+
+var endables = []endable{
+	{id: "a1000000", name: "train", user: "ann", host: "h1", lease: 600},
+	{id: "a2000000", name: "plot", user: "ann", host: "h2", lease: 600},
+	{id: "a3000000", name: "train", user: "ann"},
+	{id: "a4000000", user: "ann", host: "h1", forSeconds: 3600},
+	{id: "a5000000", login: "ann", host: "h2", forSeconds: 3600},
+	{id: "a6000000", user: "ann", host: "h1"},
+	{id: "b1000000", name: "train", user: "bob", login: "ann", host: "h1", lease: 600},
+	{id: "b3000000", name: "train", user: "bob"},
+	{id: "b5000000", login: "bob", host: "h1", forSeconds: 3600},
+}
+
+// ops returns the operations that add a claim, and its job if it has one.
+func (e endable) ops(job wire.JobSpec) []wire.Op {
+	consumer := consumerOfID(e.id)
+	claim := wire.ConsumerClaim{UUID: consumer, Project: "lab", User: e.user, Allocations: []wire.Allocation{{Provider: e.host, Resources: map[string]int64{"VCPU": 1}}}}
+	if e.login != "" {
+		claim.Details = &wire.ConsumerDetails{Login: e.login}
+	}
+	ops := []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}}
+	if e.lease+e.forSeconds > 0 {
+		ops = append(ops, wire.Op{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: e.lease, ForSeconds: e.forSeconds}})
+	}
+	if e.lease > 0 {
+		ops = append(ops, wire.Op{StartJob: &wire.StartJob{Job: job, Consumer: consumer, Machine: e.host}})
+	}
+	return ops
+}
+
+// isEnded reports whether a job or a claim is canceled or gone.
+func (e endable) isEnded(t *testing.T, c *client.Client) bool {
+	t.Helper()
+	if e.host == "" {
+		list, err := c.Jobs(t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{e.id}}})
+		if err != nil || len(list.Jobs) != 1 {
+			t.Fatalf("got the jobs %+v and the error %v, want job %s", list.Jobs, err, e.id)
+		}
+		return list.Jobs[0].Ended()
+	}
+	claim, err := c.DescribeClaim(t.Context(), consumerOfID(e.id), "")
+	if err != nil && client.CodeOf(err) != wire.CodeConsumerNotFound {
+		t.Fatal(err)
+	}
+	return err != nil || claim.Hold.CanceledBy != ""
+}
+
+func addEndables(t *testing.T, c *client.Client) {
+	t.Helper()
+	var ops []wire.Op
+	for _, host := range []string{"h1", "h2"} {
+		if _, err := c.Populate(t.Context(), client.PopulateProvider{Name: host, Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, e := range endables {
+		job := wire.JobSpec{ID: e.id, Name: e.name, Project: "lab", User: e.user, Login: e.login}
+		if e.host != "" {
+			ops = append(ops, e.ops(job)...)
+		} else if _, err := c.SubmitJob(t.Context(), job); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := c.Txn(t.Context(), wire.Txn{Ops: ops}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The caller is the administrator bob, so only the command's own selection spares a job.
+func TestCommandsEndExactlyWhatTheySelect(t *testing.T) {
+	for _, c := range []struct {
+		command, want string
+		code          int
+	}{
+		{command: "claim release --user ann", want: "a1 a2 a3 a4 a5"},
+		{command: "claim release --user ann --waiting", want: "a3"},
+		{command: "claim release --user ann --dry-run"},
+		{command: "claim release --mine", want: "b1 b3"},
+		{command: "claim release a1000000 b5000000 a6000000", want: "a1 a6 b5"},
+		{command: "cancel --user ann train --state running --yes", want: "a1"},
+		{command: "cancel --user ann a1000000 b1000000 --yes", code: cmdutil.ExitUsage},
+		{command: "cancel --below h1 --yes", want: "a1 b1"},
+		{command: "cancel --below h1 --user ann --yes", want: "a1"},
+		{command: "cancel --below h1 --mine --yes", want: "b1"},
+	} {
+		store := clienttest.New(t)
+		admin, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(admin.Close)
+		addEndables(t, admin)
+		callAs(store, "bob:lab", "admin")
+		out, errs, code := run(t, "", strings.Fields(c.command+" --endpoint "+store.URL)...)
+		var ended []string
+		for _, e := range endables {
+			if e.isEnded(t, admin) {
+				ended = append(ended, e.id[:2])
+			}
+		}
+		if code != c.code || !slices.Equal(ended, strings.Fields(c.want)) {
+			t.Errorf("%s: got exit code %d and the end of %q, want %d and %q\n%s%s", c.command, code, ended, c.code, c.want, out, errs)
+		}
+	}
+}

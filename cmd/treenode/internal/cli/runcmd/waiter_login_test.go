@@ -1,0 +1,53 @@
+package runcmd
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/client/login"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+)
+
+// Nothing listens at these endpoints, and no request is sent to them.
+func TestWaiterActsOnlyWithTheLoginOfTheSubmission(t *testing.T) {
+	submitted := login.Login{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2"}, User: "ann", Token: "first"}
+	for name, c := range map[string]struct {
+		stored login.Login
+		want   error
+	}{
+		"new token":       {login.Login{Endpoints: []string{"127.0.0.1:3", "127.0.0.1:2"}, User: "ann", Token: "second"}, nil},
+		"another user":    {login.Login{Endpoints: submitted.Endpoints, User: "root", Token: "second"}, errOtherLogin},
+		"another cluster": {login.Login{Endpoints: []string{"127.0.0.1:3"}, User: "ann", Token: "second"}, errOtherLogin},
+	} {
+		config := t.TempDir()
+		t.Setenv("XDG_CONFIG_HOME", config)
+		t.Setenv("TREENODE_RUN_DIR", config)
+		t.Setenv("WANDB_API_KEY", "secret")
+		cmd := session.AddFlags(new(cobra.Command))
+		cmd.SetContext(t.Context())
+		err := errors.Join(submitted.Save(), cmd.ParseFlags(nil))
+		s, connectErr := session.Connect(cmd)
+		if err := errors.Join(err, connectErr); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(s.Close)
+		connection, err := connectionOf(s, config)
+		if err := errors.Join(err, os.RemoveAll(config+"/treenode"), c.stored.Save()); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.Join(connection.Env, " "), "WANDB_API_KEY") {
+			t.Error("got an unrelated variable in the connection, want only those that reach the cluster")
+		}
+		again, err := connectAgain(t.Context(), &connection)
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+		if err == nil {
+			again.Close()
+		}
+	}
+}
