@@ -19,8 +19,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 )
 
-// This file tests what a machine is sent, and when it is sent nothing.
-
 // fakeRemote makes gpu-2 a machine that takes every offer, and of which new jobs know nothing yet.
 func (l *lab) fakeRemote() *fakeProcesses {
 	p := &fakeProcesses{remote: Identity{Host: remoteUUID, User: l.self.User, Cluster: l.self.Cluster, Records: true, Attaches: true, Reusable: true}}

@@ -20,8 +20,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file tests the rules that hold however a job was started.
-
 const (
 	secondGPUUUID = "00000000-0000-4000-8000-000000000003"
 	trialID       = "0123abcd"
@@ -244,7 +242,7 @@ func TestJobIsStoppedAndKeepsItsLocksUntilItHasExited(t *testing.T) {
 		"caller gone":  {[]role{dispatchingAttached}, func(m *trial) { close(m.callerGone) }, process.Canceled, trialGrace, wire.JobCanceled},
 	} {
 		simulateRoles(t, name, c.roles, func(t *testing.T, m *trial) {
-			m.options.For = limit
+			m.options.For, m.delay = limit, time.Second // the time counts from the start, not from the claim
 			j := m.launch().awaitState(Running)
 			c.end(m)
 			j.awaitState(Stopping)
@@ -300,8 +298,8 @@ func TestOnlyAJobWithAllLocksOutlastsItsLease(t *testing.T) {
 		j := m.launch().awaitState(Running)
 		m.store.Always(clienttest.NotApplied)
 		time.Sleep(trialLease)
-		m.must(wire.Result{}, m.store.EndHolds())
-		m.store.Always(nil)
+		m.restore() // the cluster returns without the claim
+		m.addSecondGPU(hostUUID)
 		time.Sleep(trialLease)
 		j.awaitState(Running)
 		if hold := m.hold(); hold.User != "eva" || hold.Project != "vision" {
