@@ -47,11 +47,11 @@ func TestNestedJobOutlastsCordon(t *testing.T) {
 						s.Outer = []string{b.consumer("outer")}
 						s.Request.Question.InOne, s.Request.Question.GPUs = "machine", &wire.GPUs{}
 					}).awaitState(Waiting)
-					time.Sleep(20 * time.Second)
+					time.Sleep(time.Second) // the job repeats its check after each response, which is ten times a second
 					if when == "while it waits" {
 						fault(b)
 					}
-					time.Sleep(time.Minute)
+					time.Sleep(2 * optionalTimeout)
 					select {
 					case <-j.done:
 						t.Errorf("the job has ended with %v, want it to wait", j.err)
