@@ -153,8 +153,12 @@ func withdrawIdleNotice(ctx context.Context, s *session.Session, ref string) err
 
 // lookUpHold returns the hold that ref names, without waiting long for the cluster.
 func lookUpHold(ctx context.Context, s *session.Session, ref string) (wire.Hold, error) {
+	timeout, err := s.Cmd.Flags().GetDuration("timeout")
+	if err != nil {
+		return wire.Hold{}, err
+	}
 	redial.Prepare(ctx, s.Addresses...)
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // enough to pass over a node that is down
+	ctx, cancel := context.WithTimeout(ctx, min(timeout, 5*time.Second)) // enough to pass over a node that is down
 	defer cancel()
 	consumer, err := consumerUUID(ctx, s, ref)
 	if err != nil {
