@@ -162,6 +162,8 @@ func TestLoginsToSeveralClusters(t *testing.T) {
 		{func() error { return at("moved:1", "a2").Replace(at("a:1", "")) }, "b2 a2"},
 		{at("moved:1", "a3").Save, "a3 b2"},
 		{Forget, "b2"},
+		{Login{Endpoints: []string{"b:1"}, CA: selfSigned(t, ""), Token: "other-ca"}.Save, "other-ca b2"},
+		{Forget, "b2"},
 		{ForgetOthers, ""},
 	} {
 		err := step.do()

@@ -247,6 +247,14 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
+// Keystone's clock may be behind the node's.
+func TestExpiredTokenThatKeystoneAccepts(t *testing.T) {
+	w := newFixture(t, nil)
+	token := w.Issue(authtest.Grant{User: "u", Expires: w.read().Add(time.Minute)})
+	w.Authenticator.now = func() time.Time { return w.read().Add(time.Minute) }
+	w.wantStatus("at its expiry", request(token), 401)
+}
+
 func TestServiceTokens(t *testing.T) {
 	no, yes := false, true
 	for _, required := range []*bool{nil, &no, &yes} {

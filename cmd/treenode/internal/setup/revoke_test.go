@@ -2,6 +2,7 @@ package setup
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -110,7 +111,15 @@ func TestRevokeLocksOutOnlyItsMachine(t *testing.T) {
 		mustSucceed(t, err)
 	}
 
-	wasNode, err := c.Revoke(t.Context(), InviteRequest{Name: "b", Connect: connect, Warn: func(string) {}})
+	revoke := func(name string) (wasNode bool, err error) {
+		return c.Revoke(t.Context(), InviteRequest{Name: name, Connect: connect, Warn: func(string) {}})
+	}
+	for name, want := range map[string]error{"a": ErrOnlyVoter, "misspelled": ErrUnknownMachine} {
+		if _, err := revoke(name); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	wasNode, err := revoke("b")
 	if err != nil || !wasNode || c.peerCRL == nil {
 		t.Errorf("got %t, %v and the revocation list %q, want a revoked node", wasNode, err, c.peerCRL)
 	}

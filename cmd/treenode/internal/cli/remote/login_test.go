@@ -80,6 +80,26 @@ func TestStoredLoginPrecedence(t *testing.T) {
 		})
 	}
 
+	t.Run("a new login trusts the given CA", func(t *testing.T) {
+		s, err := connect(t, "--endpoint c:1 --cacert other.crt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		if l, err := s.Login("ann", "new"); err != nil || l.CA != string(other) {
+			t.Errorf("got the CA %q and the error %v, want %q", l.CA, err, other)
+		}
+	})
+
+	t.Run("a token goes over HTTP only if allowed", func(t *testing.T) {
+		t.Setenv(cmdutil.TokenVariable, "mine")
+		for flag, want := range map[string]bool{"": false, "--token-over-http": true} {
+			if _, err := connect(t, "--endpoint http://c:1 "+flag); (err == nil) != want {
+				t.Errorf("with %q: got the error %v, want a connection: %t", flag, err, want)
+			}
+		}
+	})
+
 	t.Run("user add with broken OS variables", func(t *testing.T) {
 		t.Setenv("OS_CLOUD", "missing")
 		root, user, add := &cobra.Command{Use: "treenode"}, &cobra.Command{Use: "user"}, AddFlags(&cobra.Command{Use: "add"})

@@ -3,6 +3,7 @@ package server
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -53,6 +54,23 @@ func TestLeaderAuthorizesWithTheWholeOrigin(t *testing.T) {
 		if err := allowed(o, claim); (err == nil) != c.want {
 			t.Errorf("%s: got the error %v, want allowed: %t", name, err, c.want)
 		}
+	}
+}
+
+// A rate limit wraps the configured authenticator in both APIs, and does not replace it.
+func TestRateLimitKeepsAuthentication(t *testing.T) {
+	limit := func(a auth.Authenticator) (auth.Authenticator, error) { return auth.NewLimited(a, 1e-6, 1) }
+	native, placement, err := Config{Auth: auth.NoAuth{}, Limit: limit}.authenticators()
+	check(t, err)
+	r := httptest.NewRequest(http.MethodGet, "/", nil)
+	if id, err := native.Authenticate(r); err == nil {
+		t.Errorf("without a token: got %+v, want an error", id)
+	}
+	r.Header.Set(auth.TokenHeader, "ann")
+	_, first := native.Authenticate(r)
+	_, second := placement.Authenticate(r)
+	if first != nil || second == nil {
+		t.Errorf("got %v in the native API and then %v in Placement, want only the second request to exceed the limit", first, second)
 	}
 }
 

@@ -90,6 +90,11 @@ func TestBothAPIsCheckStoredTokens(t *testing.T) {
 		if got, err := tokens.Authenticate(r); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v; want %+v", got, err, want)
 		}
+		tokens.next = auth.NoAuth{}
+		r.Header.Set(auth.TokenHeader, "eva")
+		if got, err := tokens.Authenticate(r); err != nil || got.User != "eva" {
+			t.Errorf("another kind of token: got %+v, %v; want the next authenticator's user eva", got, err)
+		}
 	})
 }
 
@@ -102,7 +107,10 @@ func TestChangedFilesTakeRightsAway(t *testing.T) {
 		check(t, err)
 		byCertificate, err := clientcert.Open(put(t, filepath.Join(dir, "certs"), []byte("- {common_name: ops, user: ops, project: p, roles: [r]}")), nil)
 		check(t, err)
-		c := simulateSecure(t, 1, func(c *Config) { c.Policy, c.Auth = rules, byCertificate })
+		c := simulateSecure(t, 1, func(c *Config) {
+			c.Policy, c.Auth = rules, byCertificate
+			c.StoredUsers = &StoredUsers{}
+		})
 		c.awaitReady(t)
 		ops := c.client(t, loadPair(t, c.api.must(c.api.NewClient("ops", nil, time.Now().Add(time.Hour)))))
 		clientCA, next := c.configs[0].TLS.ClientCA, newAuthority(t).pair.Cert

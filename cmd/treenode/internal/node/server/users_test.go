@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/internal/founding"
 	"github.com/treenode/treenode/internal/slowtest"
@@ -122,6 +124,26 @@ func testStoredUsers(t *testing.T) {
 	if renewed, err := ann.RenewHolds(ctx, []string{job}); err != nil || len(renewed.Gone) != 0 {
 		t.Fatalf("renewing with the replaced token after index %d: %+v, %v", claimed.Index, renewed, err)
 	}
+	tokens := &storedTokens{next: auth.NoAuth{}} // NoAuth would accept any token that is passed on
+	tokens.node.Store(c.servers[0].node)
+	ok(root.Users(client.WithEndpoint(ctx, c.servers[0].URL()))) // the node has applied the replacement
+	for _, q := range []struct {
+		method, path string
+		accepted     bool
+	}{
+		{"POST", "/v1/holds/renew", true}, {"DELETE", "/v1/consumers/" + job, true}, {"GET", "/v1/consumers/" + job, false},
+		{"PUT", "/v1/traits/CUSTOM_A", false}, {"POST", "/allocations", false}, {"DELETE", "/allocations/" + job, false},
+	} {
+		r := httptest.NewRequest(q.method, q.path, nil)
+		r.Header.Set(auth.TokenHeader, annToken)
+		if id, err := tokens.Authenticate(r); (err == nil) != q.accepted || id.Revoked.IsZero() == q.accepted {
+			t.Errorf("%s %s with the replaced token: got %+v, %v; want it accepted as revoked: %t", q.method, q.path, id, err, q.accepted)
+		}
+		r.Header.Set(auth.TokenHeader, usertoken.New())
+		if id, err := tokens.Authenticate(r); err == nil {
+			t.Errorf("%s %s with an unknown token: got %+v, want an error", q.method, q.path, id)
+		}
+	}
 	removed, err := root.RemoveUser(client.WithChanges(ctx), "ann", true)
 	ok(nil, err)
 	if renewed, err := ann.RenewHolds(ctx, []string{job}); err != nil || !slices.Equal(renewed.Gone, []string{job}) {
@@ -133,10 +155,13 @@ func testStoredUsers(t *testing.T) {
 		for _, token := range []string{annToken, newToken} {
 			expectCode(t, wire.CodeUnauthenticated)(c.login(t, node, token).WhoAmI(on))
 		}
-		removedUser := auth.Identity{User: "ann", Attributes: storedUserAttributes}
-		tokens := &storedTokens{}
-		if tokens.node.Store(s.node); tokens.checkExists(removedUser) == nil {
-			t.Errorf("node %d would accept a forwarded change of the removed user", node)
+		tokens.node.Store(s.node)
+		authorize := Config{Auth: tokens, storedTokens: tokens}.authorize()
+		for user, want := range map[string]bool{"root": true, "ann": false} {
+			o := cluster.Origin{User: user, Project: "admin", Roles: []string{"admin"}, Attributes: storedUserAttributes, Action: policy.Transact}
+			if err := authorize(o, fsm.Command{}); (err == nil) != want {
+				t.Errorf("node %d, a forwarded change of %s: got the error %v, want allowed: %t", node, user, err, want)
+			}
 		}
 	}
 	expectCode(t, wire.CodeUnauthenticated)(nil, <-watchEnded)
@@ -251,10 +276,13 @@ func TestUsersNeedTokenModeAndNewMembers(t *testing.T) {
 func TestBadFoundingFile(t *testing.T) {
 	token := usertoken.New()
 	admin, inClear, misnamed := founding.Admin("root", token), founding.Admin("root", token), founding.Agent("h", "other")
+	zero := founding.Admin("root", token)
+	zero.TokenHash = strings.Repeat("0", 64)
 	inClear.TokenHash, misnamed.Name = token, "h"
 	for want, all := range map[string][]founding.Credential{
 		"no user has the role admin": {founding.Agent("h", token)},
 		"token_sha256: must be":      {inClear},
+		"64 hexadecimal digits":      {zero},
 		"must be named agent:h":      {admin, misnamed},
 		"already exists":             {admin, founding.Admin("root", "other")},
 		"already in use":             {admin, founding.Agent("h", token)},
