@@ -3,7 +3,6 @@ package integration
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"testing"
@@ -161,8 +160,7 @@ func TestOfferIsNotRevokedInAnotherCluster(t *testing.T) {
 
 func TestHeldAcceptsTheContextOfItsHold(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
-		now := time.Now().UnixMilli() // NewRequestID never goes back to the time of a bubble
-		ctx := client.WithRequestID(t.Context(), fmt.Sprintf("%08x-%04x-7000-8000-000000000001", now>>16, now&0xffff))
+		ctx := client.WithRequestID(t.Context(), requestIDOfNow())
 		h := must(c.Hold(ctx, gpus(1), client.HoldOptions{}))(t)
 		if endErr, err := h.SetEnd(ctx, time.Hour), h.Release(ctx); endErr != nil || err != nil || r.has(h.Chosen().Consumer) {
 			t.Errorf("got %v from SetEnd and %v from Release, want the claim released", endErr, err)
