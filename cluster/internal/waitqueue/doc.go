@@ -54,6 +54,8 @@
 //     a ticket nor a job ID.
 //   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end,
 //     and claims for locks alone. So the waiters for a lock may change order at an election.
+//   - If a client's clock is ahead, the id of its first request may seem to be from the next leader's term. That leader
+//     executes a copy of the request that arrives after the time in the id, so the wait can make a second claim.
 //   - The queue does not wait for a released job that ran with --claim, so the next job may have to refuse its GPU.
 //   - While an agent reports a job without a claim, any request that names the job's process or login can claim its
 //     resources ahead of the queue. The job's locks still protect them.
