@@ -17,9 +17,9 @@ func TestHelps(t *testing.T) {
 		ann, others time.Duration
 		wanted      int64
 		// claimant is the user of the waiting claim. The default is Dan.
-		claimant                    string
-		bobEnds, submits, hasNotice bool
-		want                        bool
+		claimant                             string
+		bobEnds, submits, hasNotice, isInner bool
+		want                                 bool
 	}{
 		{name: "nobody waits"},
 		{name: "the waiting claim would start at once", wanted: 1, want: true},
@@ -30,6 +30,7 @@ func TestHelps(t *testing.T) {
 		{name: "the others end in over an hour", ann: 9 * time.Hour, others: 61 * time.Minute, wanted: 4},
 		{name: "Ann's background job waits", wanted: 1, claimant: "ann", submits: true},
 		{name: "Ann waits at a terminal", wanted: 1, claimant: "ann", want: true},
+		{name: "the waiting job would end with Ann's", wanted: 1, isInner: true},
 		{name: "Dan's background job waits", wanted: 1, submits: true, want: true},
 		{name: "Ann's notice has run out", wanted: 1, hasNotice: true, want: true},
 		{name: "the others end after Ann", ann: time.Hour, others: 9 * time.Hour, wanted: 4},
@@ -43,6 +44,9 @@ func TestHelps(t *testing.T) {
 				}
 				if c.wanted > 0 {
 					claimant := &visitor{rig: r, user: cmp.Or(c.claimant, "dan"), gpus: c.wanted, job: "0000000d", submits: c.submits}
+					if c.isInner {
+						claimant.within = []tree.UUID{ann.consumer}
+					}
 					claimant.want(false, "on a full machine")
 				}
 				if c.hasNotice {

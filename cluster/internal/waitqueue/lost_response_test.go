@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 // endings change a request so that its response ends the wait without a claim.
@@ -29,9 +30,12 @@ var endings = map[string]func(*Request){
 }
 
 // request returns the visitor's next request.
-func (v *visitor) request() Request {
+func (v *visitor) request() Request { return v.requestAt(time.Now()) }
+
+// requestAt is like request, with the given time in the request's ID.
+func (v *visitor) requestAt(at time.Time) Request {
 	id := tree.UUID{6: 0x70, 8: 0x80}
-	millis := time.Now().UnixMilli()
+	millis := at.UnixMilli()
 	for i := range 6 {
 		id[i] = byte(millis >> (40 - 8*i)) //nolint:gosec // its lowest byte
 	}
@@ -39,9 +43,13 @@ func (v *visitor) request() Request {
 	if err != nil {
 		ticket = Ticket{clusterNow(), id}
 	}
+	consumer := id
+	if v.job != "" {
+		consumer, _ = tree.ParseUUID(jobid.Consumer(v.job, id.String()))
+	}
 	choice := &candidates.Choice{
 		Request:   candidates.Request{Rules: candidates.OneMachine, Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: v.gpus}}}}},
-		Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "lab", User: v.user}}, Lease: 30,
+		Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30,
 	}
 	return Request{ID: id, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Second, Choose: v.chooser(choice)}
 }

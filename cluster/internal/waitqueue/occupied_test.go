@@ -53,18 +53,29 @@ func TestRefusalOfAnotherJobKeepsReservation(t *testing.T) {
 }
 
 // startJob gives a job one GPU, and returns its claim.
-func (r *rig) startJob(id string, index int) tree.UUID {
-	consumer, _ := tree.ParseUUID(jobid.Foreground.Mark(jobid.Consumer(id, "")))
+func (r *rig) startJob(kind jobid.Kind, id string, index int) tree.UUID {
+	consumer, _ := tree.ParseUUID(kind.Mark(jobid.Consumer(id, "")))
 	r.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(gpuUUID(index)), Class: gpu.Class, Amount: 1}}}}},
 		tree.SetHold{Consumer: consumer, Lease: 30}, tree.SetDetails{Consumer: consumer, Details: tree.Details{PID: 7}})
 	return consumer
+}
+
+// A job of an earlier release does not report its end, but learns of the release at its next renewal.
+func TestReleasedGPUOfUnmarkedJobIsOfferedAfterHalfALease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.apply(tree.Release{Consumers: []tree.UUID{r.startJob(jobid.Unmarked, "00000001", 0)}})
+		ann := &visitor{rig: r, user: "ann", gpus: 4}
+		stay(15*time.Second, ann)
+		ann.want(true, "after half a lease")
+	})
 }
 
 func TestReleasedGPUsAreOfferedOnceAllJobsHaveStopped(t *testing.T) {
 	for _, reports := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
-			jobs := []tree.UUID{r.startJob("00000001", 0), r.startJob("00000002", 1)}
+			jobs := []tree.UUID{r.startJob(jobid.Foreground, "00000001", 0), r.startJob(jobid.Foreground, "00000002", 1)}
 			end := func(job tree.UUID) {
 				r.apply(tree.EndJob{Job: tree.JobSpec{ID: tree.JobOf(job)}, State: tree.JobCanceled})
 			}

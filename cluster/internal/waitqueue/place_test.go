@@ -78,8 +78,9 @@ type visitor struct {
 	user     string
 	job      string // the job ID that the visitor has chosen, if any
 	gpus     int64
-	cpus     int64     // instead of GPUs
-	lock     tree.UUID // a lock's provider, instead of GPUs
+	cpus     int64       // instead of GPUs
+	lock     tree.UUID   // a lock's provider, instead of GPUs
+	within   []tree.UUID // the claims of the jobs in which the visitor runs
 	lasts    time.Duration
 	ticket   string
 	consumer tree.UUID
@@ -119,7 +120,7 @@ func (v *visitor) poll() bool {
 			Request:   candidates.Request{Rules: candidates.OneMachine, Below: v.lock, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
-		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
+		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice, v.within...), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
 		if err != nil {
 			v.t.Fatal(err)
 		}
