@@ -28,10 +28,11 @@ type lab struct {
 	// worked is when each GPU last worked, or could not be read. The GPUs in busy work all the time.
 	worked map[string]time.Time
 	busy   string
-	silent bool
-	// idle and received are the latest report.
+	// The agents of the GPUs in silent do not report.
+	silent string
+	// idle and received are the latest reports.
 	idle     map[tree.UUID]time.Duration
-	received time.Time
+	received map[tree.UUID]time.Time
 	// wanted is how many GPUs the waiting job needs.
 	wanted int
 	// submitter, if not empty, is the person who submitted the waiting job. bobs lists the claims that Bob owns instead of Ann.
@@ -51,12 +52,15 @@ func consumerOf(name string) tree.UUID {
 
 func newLab(t *testing.T) *lab {
 	l := &lab{t: t, state: tree.New().WithRules(tree.RulesSeventh), start: time.Now(), worked: map[string]time.Time{}, wanted: 1}
+	l.idle, l.received = map[tree.UUID]time.Duration{}, map[tree.UUID]time.Time{}
 	l.apply(tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: 20 * 60})
 	for _, name := range []string{"a", "b", "c"} {
 		l.apply(tree.CreateProvider{UUID: providerOf(name), Name: name}, tree.SetPulses{Pulses: []tree.PulseOf{{Provider: providerOf(name), Pulse: tree.Pulse{Every: 60}}}})
 		l.setRatio(name, 1)
 		l.worked[name] = l.start
 	}
+	cpus := tree.InventoryOf{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}
+	l.apply(tree.CreateProvider{UUID: providerOf("host"), Name: "host"}, tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{cpus}})
 	l.elect()
 	return l
 }
@@ -75,12 +79,13 @@ func (l *lab) setRatio(name string, ratio float64) {
 	l.apply(tree.SetInventories{Provider: tree.ByName(name), Inventories: []tree.InventoryOf{{Class: gpu.Class, Inventory: inventory}}})
 }
 
-// claim claims the GPUs with the given letters.
+// claim claims a CPU, and the GPUs with the given letters.
 func (l *lab) claim(hold tree.SetHold, gpus string) {
 	c := tree.ConsumerClaim{Consumer: hold.Consumer, Project: "ml", User: "ann"}
 	if strings.Contains(l.bobs, gpus[:1]) {
 		c.User = "bob"
 	}
+	c.Allocations = []tree.AllocationOf{{Provider: tree.ByName("host"), Class: "VCPU", Amount: 1}}
 	for _, name := range strings.Split(gpus, "") {
 		c.Allocations = append(c.Allocations, tree.AllocationOf{Provider: tree.ByName(name), Class: gpu.Class, Amount: 1})
 	}
@@ -92,10 +97,21 @@ func (l *lab) run(gpus string) {
 	l.claim(tree.SetHold{Consumer: consumerOf(gpus[:1]), Lease: 30}, gpus)
 }
 
+// submit claims GPU a for a submitted job.
+func (l *lab) submit(started bool) {
+	consumer, _ := tree.ParseUUID(jobid.Submitted.Mark(consumerOf("a").String()))
+	job := tree.JobSpec{ID: tree.JobOf(consumer), Project: "ml", User: "ann"}
+	l.apply(tree.SubmitJob{Job: job})
+	l.claim(tree.SetHold{Consumer: consumer, Lease: 30}, "a")
+	if started {
+		l.apply(tree.StartJob{Job: job, Consumer: consumer})
+	}
+}
+
 func (l *lab) elect() {
 	l.keeper = &keeper{Config: Config{
 		State:   func() *tree.State { return l.state },
-		Watched: func(p tree.UUID) (time.Duration, time.Time) { return l.idle[p], l.received },
+		Watched: func(p tree.UUID) (time.Duration, time.Time) { return l.idle[p], l.received[p] },
 		HasJob:  func(tree.UUID) bool { return l.hasJob },
 		Helps: func(_ context.Context, ended, more []tree.UUID) (bool, error) {
 			ofOthers := slices.ContainsFunc(more, func(id tree.UUID) bool {
@@ -125,16 +141,37 @@ func (l *lab) elect() {
 // until runs the lab up to the given minute.
 func (l *lab) until(minute int) {
 	for time.Since(l.start) < time.Duration(minute)*time.Minute {
-		if time.Since(l.start)%time.Minute == 0 && !l.silent {
-			l.idle, l.received = map[tree.UUID]time.Duration{}, time.Now()
-			for name, worked := range l.worked {
-				if !strings.Contains(l.busy, name) {
-					l.idle[providerOf(name)] = time.Since(worked)
-				}
-			}
+		if time.Since(l.start)%time.Minute == 0 {
+			l.report()
 		}
 		l.keeper.scan(l.t.Context())
 		time.Sleep(scanInterval)
+	}
+}
+
+func (l *lab) report() {
+	for name, worked := range l.worked {
+		if strings.Contains(l.silent, name) {
+			continue
+		}
+		if strings.Contains(l.busy, name) {
+			worked = time.Now()
+		}
+		l.idle[providerOf(name)], l.received[providerOf(name)] = time.Since(worked), time.Now()
+	}
+}
+
+// duringLastForecast starts a job on GPU a, and calls f during the forecast after which the job would be stopped.
+func duringLastForecast(f func(*lab)) func(*lab) {
+	return func(l *lab) {
+		l.run("a")
+		l.until(36)
+		helps := l.keeper.Helps
+		l.keeper.Helps = func(ctx context.Context, ended, more []tree.UUID) (bool, error) {
+			l.keeper.Helps = helps
+			f(l)
+			return helps(ctx, ended, more)
+		}
 	}
 }
 
@@ -153,13 +190,16 @@ func TestKeeper(t *testing.T) {
 		play func(*lab)
 		want []string
 	}{
-		"idle":             {func(l *lab) { l.run("a") }, []string{"20: give a", "36: stop a"}},
-		"one GPU is busy":  {func(l *lab) { l.run("ab"); l.busy = "b" }, nil},
-		"nobody waits":     {func(l *lab) { l.run("a"); l.wanted = 0 }, nil},
-		"too few are idle": {func(l *lab) { l.run("a"); l.wanted = 2 }, nil},
-		"shared GPU":       {func(l *lab) { l.setRatio("a", 2); l.run("a") }, nil},
-		"earlier release":  {func(l *lab) { l.claim(tree.SetHold{Consumer: tree.UUID{0xa0}, Lease: 30}, "a") }, nil},
-		"no end":           {func(l *lab) { l.claim(tree.SetHold{Consumer: a}, "a") }, nil},
+		"idle":               {func(l *lab) { l.run("a") }, []string{"20: give a", "36: stop a"}},
+		"one GPU is busy":    {func(l *lab) { l.run("ab"); l.busy = "b" }, nil},
+		"the first is busy":  {func(l *lab) { l.run("ab"); l.busy = "a" }, nil},
+		"one GPU was busy":   {func(l *lab) { l.run("abc"); l.until(10); l.worked["b"] = time.Now() }, []string{"30: give a", "46: stop a"}},
+		"the last is shared": {func(l *lab) { l.setRatio("b", 2); l.run("ab") }, nil},
+		"nobody waits":       {func(l *lab) { l.run("a"); l.wanted = 0 }, nil},
+		"too few are idle":   {func(l *lab) { l.run("a"); l.wanted = 2 }, nil},
+		"shared GPU":         {func(l *lab) { l.setRatio("a", 2); l.run("a") }, nil},
+		"earlier release":    {func(l *lab) { l.claim(tree.SetHold{Consumer: tree.UUID{0xa0}, Lease: 30}, "a") }, nil},
+		"no end":             {func(l *lab) { l.claim(tree.SetHold{Consumer: a}, "a") }, nil},
 		"a job inside": {func(l *lab) {
 			l.run("a")
 			l.run("b")
@@ -212,8 +252,54 @@ func TestKeeper(t *testing.T) {
 			[]string{"20: give a", "30: withdraw a"},
 		},
 		"the agent falls silent at last": {
-			duringNotice(func(l *lab) { l.until(36); l.silent = true }),
+			duringNotice(func(l *lab) { l.until(36); l.silent = "a" }),
 			[]string{"20: give a", "37: withdraw a"},
+		},
+		"the first agent falls silent at last": {
+			func(l *lab) { l.run("ab"); l.until(36); l.silent = "a" }, []string{"20: give a", "37: withdraw a"},
+		},
+		"the second agent falls silent at last": {
+			func(l *lab) { l.run("ab"); l.until(36); l.silent = "b" }, []string{"20: give a", "37: withdraw a"},
+		},
+		"work during the last forecast": {
+			duringLastForecast(func(l *lab) { l.busy = "a"; l.report() }), []string{"20: give a", "36: withdraw a"},
+		},
+		"a job starts inside during the last forecast": {
+			duringLastForecast(func(l *lab) {
+				l.run("b")
+				l.busy = "b"
+				l.apply(tree.SetOuter{Consumer: consumerOf("b"), Outer: a})
+			}),
+			[]string{"20: give a", "36: withdraw a"},
+		},
+		"a freeze during the last forecast": {
+			duringLastForecast(func(l *lab) { time.Sleep(2 * time.Minute); l.report() }),
+			[]string{"20: give a", "38: withdraw a", "58: give a", "74: stop a"},
+		},
+		"forecasts fail": {
+			duringNotice(func(l *lab) {
+				l.keeper.Helps = func(context.Context, []tree.UUID, []tree.UUID) (bool, error) { return true, context.DeadlineExceeded }
+			}),
+			[]string{"20: give a", "30: withdraw a"},
+		},
+		"another job is canceled": {
+			duringNotice(func(l *lab) {
+				l.run("b")
+				l.apply(tree.CancelJobs{By: "ann", Claims: []tree.CanceledClaim{{Consumer: consumerOf("b")}}})
+			}),
+			[]string{"20: give a", "30: withdraw a"},
+		},
+		"submitted job":                      {func(l *lab) { l.submit(true) }, []string{"20: give a", "36: stop a"}},
+		"submitted job that has not started": {func(l *lab) { l.submit(false) }, nil},
+		"timed claim with a job that has yet to report to a new leader": {
+			func(l *lab) {
+				l.claim(timed, "a")
+				l.hasJob = true
+				l.until(40)
+				l.elect()
+				l.keeper.HasJob = func(tree.UUID) bool { return time.Since(l.start) >= 40*time.Minute+10*time.Second }
+			},
+			[]string{"20: give a", "36: stop a"},
 		},
 		"timed claim": {func(l *lab) { l.claim(timed, "a") }, []string{"20: give a", "36: release a", "36: stop a"}},
 		"timed claim with a job": {

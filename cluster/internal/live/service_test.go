@@ -19,9 +19,10 @@ func TestFollowerErrors(t *testing.T) {
 		err  error
 		want errs.Code
 	}{
-		"old leader":        {Request{QueueLimit: 1}, &peer.Error{Code: peer.CodeBadRequest, Message: "unknown verb"}, errs.NotReady},
-		"lost read":         {Request{QueueLimit: 1}, lost, errs.NoLeader},
-		"lost cancellation": {Request{Cancel: &waitqueue.Cancellation{ID: "a"}}, lost, errs.OutcomeUnknown},
+		"old leader":               {Request{QueueLimit: 1}, &peer.Error{Code: peer.CodeBadRequest, Message: "unknown verb"}, errs.NotReady},
+		"lost read":                {Request{QueueLimit: 1}, lost, errs.NoLeader},
+		"lost cancellation":        {Request{Cancel: &waitqueue.Cancellation{ID: "a"}}, lost, errs.OutcomeUnknown},
+		"lost cancellation of all": {Request{CancelAll: &waitqueue.OwnerCancellation{}}, lost, errs.OutcomeUnknown},
 	} {
 		s := New(Config{
 			Leader: func() (string, bool, bool) { return "leader", false, true },
