@@ -26,7 +26,7 @@ func TestAdoptionChangesOnlyTheUser(t *testing.T) {
 
 func TestAdoptionOfAnExpiredClaim(t *testing.T) {
 	s := ownerlessJob(t)
-	s = mustApply(t, s, EndHolds{[]EndedHold{{job, s.Revision()}}}, AdoptClaims{"max", []UUID{job}}, Resume{job})
+	s = mustApply(t, s, EndHolds{[]EndedHold{{job, s.Revision()}}}, AdoptClaims{"max", []UUID{secondClaim, job}}, AdoptClaims{"pia", []UUID{job}}, Resume{job})
 	c, _ := s.FindConsumer(job)
 	equal(t, "user", c.User(), "max")
 }
@@ -67,5 +67,6 @@ func TestRemovedUserResumesOnlyAJobThatMayRun(t *testing.T) {
 		caller := &Caller{User: "u", Project: "lab", Action: WriteOwnJobs, Token: user.Hash, Roles: user.Roles}
 		_, got := applyChecked(t, s, Txn{Ops: []Op{Resume{job}}, Caller: caller})
 		equal(t, name, got, c.want)
+		equal(t, name+", by a user who may claim", codeOf(s, Txn{Ops: []Op{Resume{job}}, Caller: &Caller{User: "u", Project: "p", Action: WriteOwnClaims}}), 0)
 	}
 }

@@ -68,6 +68,7 @@ func TestAgentMayNameOnlyHardwareAnywhereInAList(t *testing.T) {
 func TestWhoMayChangeWhichClaim(t *testing.T) {
 	const evaOfLab, evaOfWeb, bobOfLab, bobOfWeb, nobodyOfLab = "lab/eva", "web/eva", "lab/bob", "web/bob", "lab/"
 	eva, bob := addUser("eva", "user", 1), addUser("bob", "user", 2)
+	bob.Project = ""
 	replaced, replacedEarlier, unknown, borrowed, moved, demoted := eva, eva, eva, eva, eva, eva
 	replaced.Hash, replacedEarlier.Hash = TokenHash{3}, TokenHash{4}
 	unknown.Hash, borrowed.Hash = TokenHash{5}, bob.Hash
@@ -88,6 +89,7 @@ func TestWhoMayChangeWhichClaim(t *testing.T) {
 		{"a stored user", callerOf(eva, WriteOwnClaims), own, false},
 		{"a stored member", callerOf(eva, WriteHolds), []string{evaOfLab, evaOfWeb, bobOfLab, nobodyOfLab}, false},
 		{"a stored reader", callerOf(eva, WriteOwnJobs), own, true},
+		{"a reader without a project", callerOf(bob, WriteOwnJobs), []string{bobOfLab, bobOfWeb}, true},
 		{"a member who has left the project", callerOf(moved, WriteHolds), own, true},
 		{"an operator who has lost the role", callerOf(demoted, writeConsumers), own, true},
 		{"a member with a replaced token", callerOf(replaced, WriteHolds), own, true},
@@ -118,7 +120,7 @@ func TestWhoMayChangeWhichClaim(t *testing.T) {
 						want = want && end != "timed" && slices.Contains([]string{"release", "mark_unused", "resume"}, op.Kind())
 					}
 					if r, expired := s.ExpiredClaim(job); expired && op.Kind() == "resume" {
-						want = want && slices.Contains(own, owner)
+						want = want && r.User == c.caller.User
 						if c.caller.Confined() {
 							equal(t, c.name+" may resume the claim of "+owner, s.MayResume(c.caller, r), want)
 						}

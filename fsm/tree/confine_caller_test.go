@@ -45,6 +45,7 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 		"remove them with their provider":  {RemoveProvider{Provider: configured}},
 		"add devices of another class":     {ChangeResources{Add, gpu, port}},
 		"name a part as no part is named":  {RenameProvider{ByName("h_gpu1"), "h_x"}},
+		"name a part after another host":   {RenameProvider{ByName("h_gpu1"), "x_gpu1"}},
 		"name a part as another host's":    {create(9, "h_gpu9_mig0", "h")},
 		"name a part as a longer host's":   {create(9, "h_gpu2_pci_0", "h")},
 		"name a disk as a longer host's":   {create(9, "h_gpu2_disk_sda", "h")},
@@ -53,6 +54,8 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 		"create another trait":             {CreateTrait{"CUSTOM_RESERVED"}},
 		"put another class after hardware": {PutInventories{Provider: gpu, Inventories: []InventoryOf{inv("PGPU", 1), inv(custom, 1)}}},
 		"let two jobs share a GPU":         {PutInventories{Provider: gpu, Inventories: []InventoryOf{doubled}}},
+		"let two jobs share a new GPU":     {create(9, "h_gpu2", "h"), PutInventories{Provider: ByName("h_gpu2"), Inventories: []InventoryOf{doubled}}},
+		"cordon a new part as an operator": {create(9, "h_gpu2", "h"), CordonProvider{Provider: ByName("h_gpu2")}},
 		"rename an operator's provider":    {RenameProvider{ByName("shelf"), "h_gpu7"}},
 		"remove an operator's provider":    {RemoveProvider{Provider: ByName("shelf")}},
 		"claim":                            {claimOp(guest, alloc("h_gpu0", "PGPU", 1))},
@@ -60,6 +63,7 @@ func TestAgentChangesOnlyOwnHardware(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { wantForbiddenAnywhere(t, s, agent, allowed, ops...) })
 	}
+	equal(t, "a part that is created and removed", codeOf(s, Txn{Ops: []Op{create(9, "h_gpu2", "h"), RemoveProvider{Provider: ByName("h_gpu2")}}, Caller: agent}), 0)
 }
 
 func TestAgentReportsButDoesNotMoveItsHost(t *testing.T) {
@@ -115,6 +119,10 @@ func TestAgentIsNotAddedForPartOfAnotherHost(t *testing.T) {
 	for _, part := range []string{"h_NUMA0", "h_gpu0"} {
 		equal(t, "an agent for "+part, mustReject(t, s, addUser("agent:"+part, "agent", 2)).Code, CodeDuplicateName)
 	}
+	s = mustApply(t, s, create(4, "x_gpu0", "h"), create(5, "h_vm", "h"), create(6, "rack", ""), create(7, "rack_gpu1", "rack"))
+	for _, host := range []string{"x_gpu0", "h_vm", "rack_gpu1"} {
+		equal(t, "an agent for "+host, codeOf(s, Txn{Ops: []Op{addUser("agent:"+host, "agent", 2)}}), 0)
+	}
 }
 
 // The resources would count against the limits of the project that the user has left.
@@ -127,6 +135,7 @@ func TestClaimOfFormerProjectMayOnlyShrink(t *testing.T) {
 			t.Errorf("from 2 CPUs to %d: got %v, want %v", cpus, got, want)
 		}
 	}
+	equal(t, "a move to a third project", codeOf(s, Txn{Ops: []Op{claimAs("third", "eva", 110, 1)}, Caller: eva}), CodeForbidden)
 }
 
 func TestCordonKeepsUsersOutAtAnyDepth(t *testing.T) {
@@ -171,5 +180,41 @@ func TestCallerWithoutNameOwnsNothing(t *testing.T) {
 		if _, got := applyChecked(t, s, Txn{Ops: ops, Caller: c}); got != CodeForbidden {
 			t.Errorf("a claim by %+v: got %v, want %v", c, got, CodeForbidden)
 		}
+	}
+	s = mustApply(t, s, claimAs("ml", "eva", 110, 1), lease(110, 60))
+	equal(t, "a release in the caller's project", codeOf(s, Txn{Ops: []Op{Release{[]UUID{testUUID(110)}}}, Caller: &Caller{Project: "ml", Action: WriteHolds}}), CodeForbidden)
+}
+
+// A new claim must not replace a running job's claim with the same UUID, and its error must not show which providers exist.
+func TestNewClaimOfAConfinedCaller(t *testing.T) {
+	const taken, fresh = 110, 111
+	s := mustApply(t, sample(t).WithRules(RulesNewest), claimAs("ml", "eva", taken, 1), lease(taken, 60))
+	both := []Op{Claim{slices.Concat(claimAs("", "", fresh, 1).Consumers, claimAs("", "", taken, 2).Consumers)}, lease(fresh, 60), lease(taken, 60)}
+	held, holder := Precondition{Kind: ConsumerHeld, Consumer: testUUID(taken), Project: "ml"}, Precondition{Kind: ConsumerHolder, Consumer: testUUID(taken), Value: s.Revision()}
+	nowhere := func(project, user string) Op {
+		return Claim{append(claimAs("", "", taken, 1).Consumers, ConsumerClaim{testUUID(fresh), project, user, "", []AllocationOf{alloc("missing", "VCPU", 1)}})}
+	}
+	for name, c := range map[string]struct {
+		conditions []Precondition
+		ops        []Op
+		want       Code
+	}{
+		"a taken UUID":                        {nil, both, CodeConflict},
+		"a taken UUID with another condition": {[]Precondition{holder, {Kind: ConsumerAbsent, Consumer: testUUID(fresh)}}, both, CodeConflict},
+		"a claim that is declared as held":    {[]Precondition{held, holder}, both, 0},
+		"a missing provider":                  {nil, []Op{nowhere("", ""), lease(fresh, 60)}, CodeProviderNotFound},
+		"that claim for another project":      {nil, []Op{nowhere("web", ""), lease(fresh, 60)}, CodeForbidden},
+		"that claim for another user":         {nil, []Op{nowhere("", "bob"), lease(fresh, 60)}, CodeForbidden},
+		"that claim without an end":           {nil, []Op{nowhere("", "")}, CodeForbidden},
+	} {
+		equal(t, name, codeOf(s, Txn{c.conditions, c.ops, &Caller{User: "eva", Project: "ml", Action: WriteOwnClaims}}), c.want)
+	}
+}
+
+// Otherwise the agent of a host with such a name could keep another host from describing its hardware.
+func TestAgentKeepsTheNamesOfItsDisksAndCards(t *testing.T) {
+	s := mustApply(t, New().WithRules(RulesNewest), create(1, "h", ""), addUser("agent:h_disk", "agent", 1), addUser("agent:h_pci", "agent", 2), addUser("agent:h_gpu1", "agent", 3))
+	for name, want := range map[string]Code{"h_disk_sda": 0, "h_disk_my_pci_0": 0, "h_pci_0": 0, "h_gpu10": 0, "h_gpu1": CodeForbidden, "h_disk": CodeForbidden} {
+		equal(t, name, codeOf(s, Txn{Ops: []Op{create(2, name, "h")}, Caller: &Caller{User: "agent:h", Action: WriteOwnHost}}), want)
 	}
 }

@@ -47,6 +47,8 @@ func TestResumeSkipsCordonsAndLimits(t *testing.T) {
 	equal(t, "hold", hold, Hold{Until: now + 3540*second, Lease: 30, Fence: s.Revision(), Revision: s.Revision()})
 	equal(t, "name and login", c.Name()+" "+details.Login, "train eva")
 	equal(t, "a second resumption after a release", mustReject(t, mustApply(t, s, Release{[]UUID{job}}), Resume{job}).Code, CodeConsumerNotFound)
+	c, _ = mustApply(t, expiredJob(t), SetName{OfConsumer, testUUID(guest), "train"}, Resume{job}).FindConsumer(job)
+	equal(t, "the name if another claim has taken it", c.Name(), "")
 }
 
 func TestResumeIsRejected(t *testing.T) {
@@ -59,12 +61,14 @@ func TestResumeIsRejected(t *testing.T) {
 		txn  Txn
 		want Code
 	}{
-		"without capacity":         {mustApply(t, s, claimOp(999, alloc("numa1", "VCPU", inventory.Capacity()-inventory.Used))), now, asUser("u", Resume{job}), CodeCapacityExceeded},
-		"after a release":          {mustApply(t, s, Release{[]UUID{job}}), now, asUser("u", Resume{job}), CodeConsumerNotFound},
-		"after a week":             {s, now + maxExpiredAge + 1, asUser("u", Resume{job}), CodeConsumerNotFound},
-		"beyond a duration limit":  {mustApply(t, s, SetUserLimit{"u", DurationClass, 3600}), now + 7200*second, asUser("u", Resume{job}), CodeConsumerNotFound},
-		"for another user":         {s, now, asUser("v", Resume{job}), CodeForbidden},
-		"released by another user": {s, now, asUser("v", Release{[]UUID{job}}), CodeForbidden},
+		"without capacity":              {mustApply(t, s, claimOp(999, alloc("numa1", "VCPU", inventory.Capacity()-inventory.Used))), now, asUser("u", Resume{job}), CodeCapacityExceeded},
+		"after a release":               {mustApply(t, s, Release{[]UUID{job}}), now, asUser("u", Resume{job}), CodeConsumerNotFound},
+		"after a week":                  {s, now + maxExpiredAge + 1, asUser("u", Resume{job}), CodeConsumerNotFound},
+		"beyond a duration limit":       {mustApply(t, s, SetUserLimit{"u", DurationClass, 3600}), now + 7200*second, asUser("u", Resume{job}), CodeConsumerNotFound},
+		"for another user":              {s, now, asUser("v", Resume{job}), CodeForbidden},
+		"released by another user":      {s, now, asUser("v", Release{[]UUID{job}}), CodeForbidden},
+		"as a claim of another project": {s, now, Txn{Preconditions: []Precondition{{Kind: ConsumerHeld, Consumer: job, Project: "q"}}, Ops: []Op{Resume{job}}}, CodeConflict},
+		"with an old generation":        {s, now, Txn{Preconditions: []Precondition{{Kind: ConsumerGeneration, Consumer: job, Project: "p"}}, Ops: []Op{Resume{job}}}, CodeConflict},
 		"with more on a cordon": {mustApply(t, s, CordonProvider{Provider: ByName("host"), Reason: "fan"}), now,
 			asUser("u", Resume{job}, Claim{[]ConsumerClaim{{Consumer: job, Allocations: []AllocationOf{alloc("numa1", "VCPU", 3)}}}}), CodeForbidden},
 	} {

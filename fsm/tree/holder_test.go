@@ -63,6 +63,7 @@ func TestConsumerHolder(t *testing.T) {
 		}
 		equal(t, c.name, got, c.want)
 	}
+	equal(t, "the holder 0 for a claim without a holder", codeOf(mustApply(t, released, leasedJob()[0]), asHolder(0, release)), CodeConflict)
 	again, e := applyAfter(t, released, 0, asHolder(holder, leasedJob()...))
 	if e != nil || again.HolderOf(job) != holder {
 		t.Errorf("a claim that its holder makes again: got the error %v, or another holder than %d", e, holder)

@@ -105,6 +105,7 @@ func TestDismissJobs(t *testing.T) {
 		equal(t, name+" is dismissed", j.Dismissed, c.want)
 	}
 	equal(t, "a run whose claim is gone", outcome(mustApply(t, unrecorded, Release{[]UUID{job}}, dismissRun)), "no record")
+	equal(t, "a run that has ended meanwhile", outcome(mustApply(t, unrecorded, endTrain(JobFailed), dismissRun)), "failed, 3, claimed")
 }
 
 func TestCanceledByOwner(t *testing.T) {

@@ -57,6 +57,7 @@ func TestPartsOfAJob(t *testing.T) {
 		"a drain of the last part":          {after(unrecorded, startPart(3, job), drain, endPart(3, JobCanceled)), "3 canceled"},
 		"a drain and the user's removal":    {after(running, drain, addUser("user", "user", 1), RemoveUser{"user", false}, endPart(1, JobCanceled)), "1 canceled"},
 		"a part that cancels itself":        {after(running, endPart(1, JobCanceled)), "1 canceled"},
+		"an interruption without a start":   {after(between, EndJob{Job: endPart(2, JobTimeout).Job, State: JobCanceled}), "2 canceled"},
 		"a success of a much earlier part":  {after(between, startPart(2, job), endPart(2, JobTimeout), endPart(1, JobDone)), "3 waiting"},
 		"a later end after a cancellation":  {after(running, cancelTrain, endPart(2, JobTimeout)), "2 canceled"},
 		"a forced drain":                    {after(running, drain, release), "1 running"},

@@ -286,6 +286,7 @@ func TestJobRights(t *testing.T) {
 		{"dismiss a job", running, DismissJobs{Jobs: []JobID{train.ID}}, []*Caller{owner, member, admin}},
 		{"end a running job", running, endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end it after a revocation", mustApply(t, running, revoke), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
+		{"end it again", mustApply(t, running, endTrain(JobDone)), endTrain(JobDone), []*Caller{owner, member, admin}},
 		{"end it after its user's removal", mustApply(t, expire(t, running), RemoveUser{Name: "user"}), endTrain(JobDone), []*Caller{owner, revoked, member, admin}},
 		{"end one that started after a revocation", startedLater, endTrain(JobDone), []*Caller{member, admin}},
 		{"submit after a revocation", startedLater, SubmitJob{Job: other}, []*Caller{colleague, member, outsider, admin}},

@@ -29,6 +29,8 @@ func TestStoppingJobs(t *testing.T) {
 		"expired":                    {expire(t, running), 0},
 		"released and ended":         {mustApply(t, released, endTrain(JobCanceled)), 0},
 		"released and silent":        {mustApply(t, released, EndHolds{[]EndedHold{{Consumer: job}}}), 0},
+		"released and claimed again": {mustApply(t, running, append([]Op{release}, leasedJob()...)...), 0},
+		"released as a timed claim":  {mustApply(t, running, holdFor(absent, 60), release), 0},
 	} {
 		if got := slices.Collect(c.state.Stopping()); len(got) != c.want {
 			t.Errorf("%s: got the stopping jobs %+v, want %d", name, got, c.want)

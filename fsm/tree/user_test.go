@@ -48,6 +48,12 @@ func TestUserRules(t *testing.T) {
 		"name of the default limit":       {[]Op{addUser(EveryUser, "user", 3)}, CodeInvalid},
 		"agent without a host":            {[]Op{addUser("bob", "agent", 3)}, CodeInvalid},
 		"agent with another role":         {[]Op{addUser("agent:h", "agent", 3), UpdateUser{Name: "agent:h", Roles: []string{"admin"}}}, CodeInvalid},
+		"agent with a project":            {[]Op{addUser("agent:h", "agent", 3), UpdateUser{Name: "agent:h", Project: "lab"}}, CodeInvalid},
+		"agent with an empty host":        {[]Op{addUser("agent:", "agent", 3)}, CodeInvalid},
+		"host of two lines":               {[]Op{addUser("agent:h\nroot", "agent", 3)}, CodeInvalid},
+		"name that looks like another":    {[]Op{addUser("r\u043eot", "user", 3)}, CodeInvalid},
+		"two roles in one":                {[]Op{addUser("bob", "user,admin", 3)}, CodeInvalid},
+		"no role":                         {[]Op{AddUser{Name: "bob", Token: "default", Hash: bob.Hash}}, CodeInvalid},
 		"as many tokens as allowed":       {manyTokens[1:], 0},
 		"too many tokens":                 {manyTokens, CodeInvalid},
 		"unknown user":                    {[]Op{RemoveUser{Name: "bob"}}, CodeUserNotFound},
@@ -81,6 +87,8 @@ func TestFoundingHappensOnce(t *testing.T) {
 	if s = mustApply(t, s, found); s.NumUsers() != 1 {
 		t.Errorf("founding again left %d users", s.NumUsers())
 	}
+	ann, _ := mustApply(t, New(), addUser("ann", "user", 4), FoundUsers{[]AddUser{addUser("ann", "admin", 5), found.Users[0]}}).FindUser("ann")
+	equal(t, "the roles of a user who existed before the founding", ann.Roles, []string{"user"})
 	if _, code := applyChecked(t, New(), Txn{Ops: []Op{FoundUsers{found.Users[1:]}}}); code != CodeInvalid {
 		t.Errorf("founding without an administrator: %v", code)
 	}
