@@ -105,7 +105,10 @@ func TestJobOfAnotherUserIsProtectedAnywhereInAList(t *testing.T) {
 	const mine, others, unknown JobID = 1, 2, 3
 	s := mustApply(t, sample(t).WithRules(RulesNewest), claimAs("ml", "eva", 110, 1), lease(110, 60),
 		SubmitJob{Job: JobSpec{ID: mine, Project: "ml", User: "eva"}}, SubmitJob{Job: JobSpec{ID: others, Project: "web", User: "bob"}})
+	own := Claim{[]ConsumerClaim{{claimOfJob(others), "ml", "eva", "", []AllocationOf{alloc("numa1", "VCPU", 1)}}}}
+	s = mustApply(t, s, own, SetHold{Consumer: claimOfJob(others), Lease: 60})
 	eva := &Caller{User: "eva", Project: "ml", Action: WriteOwnClaims}
+	wantForbiddenAnywhere(t, s, eva, lease(110, 30), StartJob{Job: JobSpec{ID: others}, Consumer: claimOfJob(others)})
 	for at := range 3 {
 		cancel := CancelJobs{By: "eva", Jobs: slices.Insert([]JobID{mine, unknown}, at, others)}
 		wantForbiddenAnywhere(t, s, eva, lease(110, 30), cancel)

@@ -49,6 +49,8 @@ func TestResumeSkipsCordonsAndLimits(t *testing.T) {
 	equal(t, "a second resumption after a release", mustReject(t, mustApply(t, s, Release{[]UUID{job}}), Resume{job}).Code, CodeConsumerNotFound)
 	c, _ = mustApply(t, expiredJob(t), SetName{OfConsumer, testUUID(guest), "train"}, Resume{job}).FindConsumer(job)
 	equal(t, "the name if another claim has taken it", c.Name(), "")
+	held := []Precondition{{Kind: ConsumerHeld, Consumer: job, Project: "p"}}
+	equal(t, "a resumption as a claim of its project", codeOf(expiredJob(t), Txn{Preconditions: held, Ops: []Op{Resume{job}}}), 0)
 }
 
 func TestResumeIsRejected(t *testing.T) {
@@ -129,6 +131,7 @@ func TestReportsOfUnclaimedUse(t *testing.T) {
 // A job from before RulesFifth has only this to tell that its record was released.
 func TestRemovalOfUserReportsReleasedRecords(t *testing.T) {
 	s := mustApply(t, expiredJob(t), addUser("u", "user", 1))
+	equal(t, "records after a release that follows the removal", mustApply(t, s, RemoveUser{Name: "u"}, RemoveUser{"u", true}).NumExpiredClaims(), 0)
 	_, touched := touchedBy(t, s, RemoveUser{Name: "u", Release: true})
 	if got := touched.ReleasedExpired(); len(got) != 1 || got[0].Consumer != job {
 		t.Errorf("got the released records %v, want that of %v", got, job)

@@ -55,8 +55,12 @@ func TestPartsOfAJob(t *testing.T) {
 		"a drain of a part that is gone":    {after(expire(t, running), drain), "2 waiting"},
 		"a drain of a silent part":          {expire(t, after(running, drain)), "1 running"},
 		"a drain of the last part":          {after(unrecorded, startPart(3, job), drain, endPart(3, JobCanceled)), "3 canceled"},
+		"a drain of a silent last part":     {expire(t, after(unrecorded, startPart(3, job), drain)), "3 canceled"},
+		"a drain before the last part":      {after(between, startPart(2, job), endPart(2, JobTimeout), drain), "3 waiting"},
+		"a cancellation during a drain":     {after(running, drain, cancelTrain), "1 running"},
 		"a drain and the user's removal":    {after(running, drain, addUser("user", "user", 1), RemoveUser{"user", false}, endPart(1, JobCanceled)), "1 canceled"},
 		"a part that cancels itself":        {after(running, endPart(1, JobCanceled)), "1 canceled"},
+		"a failure that names no part":      {after(running, endTrain(JobFailed)), "1 failed"},
 		"an interruption without a start":   {after(between, EndJob{Job: endPart(2, JobTimeout).Job, State: JobCanceled}), "2 canceled"},
 		"a success of a much earlier part":  {after(between, startPart(2, job), endPart(2, JobTimeout), endPart(1, JobDone)), "3 waiting"},
 		"a later end after a cancellation":  {after(running, cancelTrain, endPart(2, JobTimeout)), "2 canceled"},
@@ -67,6 +71,10 @@ func TestPartsOfAJob(t *testing.T) {
 		j, _ := c.s.Job(train.ID)
 		equal(t, "the part and the state after "+name, j.Fields.Get(FieldPart)+" "+j.State.String(), c.want)
 	}
+	dependent := trainPart(1)
+	dependent.After = "prepare"
+	j, _ := after(unrecorded, SubmitJob{Job: dependent}, startPart(1, job), drain, endPart(1, JobCanceled)).Job(train.ID)
+	equal(t, "the second part of a job with a predecessor", j.JobSpec, trainPart(2))
 	equal(t, "a second start of a part", mustReject(t, between, startPart(1, job)).Code, CodeCanceled)
 	equal(t, "a later part of a canceled job", mustReject(t, between, cancelTrain, startPart(3, job)).Code, CodeCanceled)
 	equal(t, "a part after the last one", mustReject(t, unrecorded, startPart(3, job), endPart(3, JobTimeout), startPart(4, job)).Code, CodeCanceled)

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// A drain of the host releases the claim that a reported process gets, and only a claim whose job may run can be resumed.
+// A drain of the host releases the claim that a reported process gets, so a wrong match would end another job.
 func TestReportedProcessGetsItsOwnClaim(t *testing.T) {
-	const older, newer, withoutPID, latestWithoutPID, resumed, neighbor = 110, 111, 112, 113, 114, 115
+	const older, newer, withoutPID, latestWithoutPID, firstWithoutPID, resumed, neighbor = 110, 111, 112, 113, 114, 115, 116
 	numa0, numa1, nic := []UUID{testUUID(2)}, []UUID{testUUID(3)}, []UUID{testUUID(4)}
 	s := sample(t).WithRules(RulesNewest)
 	for i, c := range []struct {
@@ -15,7 +15,7 @@ func TestReportedProcessGetsItsOwnClaim(t *testing.T) {
 		on       AllocationOf
 		details  Details
 	}{
-		{latestWithoutPID, alloc("nic", "SRIOV_NET_VF", 1), Details{}}, {older, alloc("numa1", "VCPU", 1), Details{Login: "eva", PID: 7}},
+		{firstWithoutPID, alloc("nic", "SRIOV_NET_VF", 1), Details{}}, {older, alloc("numa1", "VCPU", 1), Details{Login: "eva", PID: 7}},
 		{newer, alloc("numa1", "VCPU", 1), Details{Login: "bob", PID: 8}}, {withoutPID, alloc("nic", "SRIOV_NET_VF", 1), Details{}},
 		{resumed, alloc("numa0", "VCPU", 1), Details{PID: 9}}, {neighbor, alloc("numa0", "VCPU", 1), Details{PID: 10}},
 		{latestWithoutPID, alloc("nic", "SRIOV_NET_VF", 1), Details{}},
