@@ -62,6 +62,7 @@ func TestMembers(t *testing.T) {
 func TestIsStillBelow(t *testing.T) {
 	shell, worker := startShell(t, "train")
 	other, _ := startShell(t, "other")
+	self, _ := readProcess(os.Getpid())
 	predecessor := worker
 	predecessor.started--
 	for name, test := range map[string]struct {
@@ -70,6 +71,7 @@ func TestIsStillBelow(t *testing.T) {
 		want       bool
 	}{
 		"its own":                        {worker, shell.identity, true},
+		"a grandchild":                   {worker, self.identity, true},
 		"another job's":                  {worker, other.identity, false},
 		"the supervisor itself":          {shell, shell.identity, false},
 		"the process's PID is reused":    {predecessor, shell.identity, false},
@@ -97,6 +99,9 @@ func TestStrays(t *testing.T) {
 		"rootless Podman":    {osProcess{uids: []string{"100999"}, cgroup: managed, namespaced: true}, true, true},
 		"a false job scope":  {osProcess{uids: own, cgroup: slice + "/user@1000.service/treenode-job-a-1.scope"}, true, true},
 		"su":                 {osProcess{uids: root, cgroup: "/user.slice/user-0.slice/session-2.scope"}, true, false},
+		"a login":            {osProcess{uids: own, cgroup: slice + "/session-2.scope"}, true, true},
+		"sudo in a login":    {osProcess{uids: root, cgroup: slice + "/session-2.scope"}, true, false},
+		"unknown user IDs":   {osProcess{cgroup: slice + "/session-2.scope"}, true, false},
 		"another's manager":  {osProcess{uids: []string{"1001"}, cgroup: "/user.slice/user-1001.slice/user@1001.service/a.scope"}, true, false},
 		"root's container":   {osProcess{uids: own, cgroup: "/machine.slice/libpod-a.scope", namespaced: true}, true, false},
 	} {
