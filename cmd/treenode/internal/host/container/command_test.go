@@ -45,6 +45,7 @@ func TestParseRejectsWhatWouldLeaveTheJob(t *testing.T) {
 		"-d img", "-itd img", "--detach=true img", "--restart always img", "--rm", "--name",
 		"--gpus device=1 img", `--gpus="device=0,1" img`, "--gpus 0,1 img", "--gpus= img",
 		"-e NVIDIA_VISIBLE_DEVICES=3 img", "-eCUDA_VISIBLE_DEVICES=3 img", "--device /dev/nvidia1:/dev/nvidia0 img", "--device nvidia.com/gpu=0 img",
+		"--device /dev/dri/renderD129 img", "--env ROCR_VISIBLE_DEVICES=1 img", "--rm --gpus all --gpus device=1 img",
 	} {
 		if _, err := Parse(strings.Fields("docker run " + args)); err == nil {
 			t.Errorf("docker run %s: got no error, want one", args)

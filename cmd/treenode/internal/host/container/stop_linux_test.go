@@ -1,0 +1,144 @@
+package container
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+)
+
+// dockerScript keeps the state of each container of the claim c in a file, and logs the calls that change containers.
+// The container "slow" ignores SIGTERM, and the first signal for "unlucky" fails.
+const dockerScript = `#!/bin/sh
+cd "${0%/*}"
+[ "$1" != --host ] || shift 2
+case $* in
+"ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
+*unlucky) [ -e failed ] || { : >failed; exit 1; }; echo exited >unlucky.state ;;
+*"SIGTERM slow") ;;
+"kill --signal "*) echo exited >$4.state ;;
+"rm --force "*) echo dead >$3.state ;;
+*) exit 1 ;;
+esac
+echo $3 $4 >>log
+`
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fakeDocker returns a directory with dockerScript, and with containers in the given states.
+func fakeDocker(t *testing.T, states map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	noError(t, os.WriteFile(filepath.Join(dir, "docker"), []byte(dockerScript), 0o700))
+	for id, state := range states {
+		noError(t, os.WriteFile(filepath.Join(dir, id+".state"), []byte(state+"\n"), 0o600))
+	}
+	return dir
+}
+
+func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
+	const grace = 2 * pollInterval
+	running := map[string]string{"a": "running"}
+	for name, test := range map[string]struct {
+		command string
+		states  map[string]string
+		result  process.Result
+		stops   []time.Duration // their grace periods
+		want    []string        // sorted
+		takes   time.Duration
+	}{
+		"docker run": {
+			command: "docker run img", states: map[string]string{"slow": "running", "unlucky": "paused", "new": "created", "done": "exited"},
+			want: []string{"SIGKILL slow", "SIGTERM slow", "SIGTERM unlucky", "new"}, takes: grace + pollInterval,
+		},
+		"a lost claim":        {command: "docker run img", states: running, stops: []time.Duration{time.Minute, 0, time.Hour}, want: []string{"SIGKILL a"}, takes: pollInterval},
+		"a script that fails": {command: "sh", states: running, result: process.Result{Code: 1}, want: []string{"SIGTERM a"}, takes: pollInterval},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dir, began, stops := fakeDocker(t, test.states), time.Now(), make(chan process.Stop)
+			env := []string{"PATH=" + dir, "DOCKER_HOST=unix://" + dir, "ROCR_VISIBLE_DEVICES=0", "TREENODE_CONSUMER=c"}
+			run := func(c process.Command, control process.Control) (process.Result, error) {
+				if c.Args[0] == "docker" && !slices.Contains(c.Args, "treenode.claim=c") {
+					t.Errorf("%s: got the command %q, want one with the job's label", name, c.Args)
+				}
+				for _, grace := range test.stops {
+					stops <- process.Stop{Grace: grace}
+					<-control.Stops
+				}
+				return test.result, nil
+			}
+			job := Job{Show: func([]string) {}, Report: func(string) {}}
+			_, err := job.Run(process.Command{Args: strings.Fields(test.command), Env: env, Grace: grace}, process.Control{Stops: stops}, run)
+			noError(t, err)
+			log, _ := os.ReadFile(filepath.Join(dir, "log"))
+			got := slices.Sorted(strings.SplitSeq(strings.TrimSpace(string(log)), "\n"))
+			if !slices.Equal(got, test.want) || time.Since(began) != test.takes {
+				t.Errorf("%s: got the calls %q in %v, want %q in %v", name, got, time.Since(began), test.want, test.takes)
+			}
+		})
+	}
+}
+
+func TestJobKeepsItsGPUsWhileDockerIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		containers := group{docker: docker{args: []string{""}}, report: func(string) {}}
+		containers.stop(new(deadline))
+		if got := time.Since(began); got != maxOutage {
+			t.Errorf("got the end after %v, want %v", got, maxOutage)
+		}
+		if _, err := containers.watch(process.Control{}); err == nil {
+			t.Error("got no error before the start of a container, want one")
+		}
+	})
+}
+
+// A pipe stands in for a lock. It has no end of file while a process holds its other end.
+func TestWatchdogHoldsTheLocks(t *testing.T) {
+	var pipe [2]int
+	noError(t, syscall.Pipe2(pipe[:], syscall.O_CLOEXEC|syscall.O_NONBLOCK))
+	defer syscall.Close(pipe[0])
+	dir := fakeDocker(t, map[string]string{"a": "running"})
+	containers := group{docker: docker{args: []string{dir + "/docker"}}, label: "treenode.claim=c"}
+	dismiss, err := containers.watch(process.Control{Locks: pipe[1:]})
+	noError(t, errors.Join(err, syscall.Close(pipe[1])))
+	if n, err := syscall.Read(pipe[0], make([]byte, 1)); !errors.Is(err, syscall.EAGAIN) {
+		t.Errorf("got %d bytes and %v, want EAGAIN", n, err)
+	}
+	dismiss()
+	if log, err := os.ReadFile(dir + "/log"); err == nil {
+		t.Errorf("got the calls %q from a dismissed watchdog, want none", log)
+	}
+}
+
+func TestWatchdogStopsTheContainerOfADeadSupervisor(t *testing.T) {
+	dir := fakeDocker(t, map[string]string{"a": "running"})
+	noError(t, os.Symlink("/dev/fd/3", dir+"/log"))
+	order, err := json.Marshal(watchOrder{Docker: []string{dir + "/docker"}, Label: "treenode.claim=c", Grace: time.Hour})
+	noError(t, err)
+	log, logWriter, err := os.Pipe()
+	noError(t, err)
+	watchdog := &exec.Cmd{Path: "/proc/self/exe", Args: []string{process.WatchdogName}, Stdin: strings.NewReader(string(order)), ExtraFiles: []*os.File{logWriter}}
+	noError(t, errors.Join(watchdog.Start(), logWriter.Close()))
+	if got, _ := bufio.NewReader(log).ReadString('\n'); got != "SIGTERM a\n" {
+		t.Errorf("got the call %q, want SIGTERM to the container a", got)
+	}
+	watchdog.Process.Kill()
+	watchdog.Wait()
+	log.Close()
+}
