@@ -9,6 +9,7 @@ func TestIsIndependent(t *testing.T) {
 	}{
 		{WaiterName, true, true},
 		{SubmittedName, true, true},
+		{WatchdogName, true, true},
 		{WaiterName, false, false}, // a script of that name
 		{SupervisorName, true, false},
 		{"treenode", true, false},

@@ -74,6 +74,39 @@ func TestWorkersEndBeforeRelease(t *testing.T) {
 	}
 }
 
+// The worker has left the command's session, and ignores SIGTERM. The job has also started a waiter, and the front has
+// an earlier child. There is no grace period, so the test waits for no timer.
+func TestAllProcessesOfTheJobEndAndNoOthers(t *testing.T) {
+	t.Parallel()
+	const job = `ln -s /bin/sh tn-waiter; mkfifo never; sleep 600 &>/dev/null & echo $! >earlier.pid
+		GRACE=0 exec $RUN sh -c 'echo $PPID >supervisor.pid; echo $$ >command.pid; trap "" TERM; exec >/dev/null 2>&1
+			setsid ./tn-waiter -c "echo \$\$ >waiter.pid; read x <>never" &
+			setsid sh -c "echo \$\$ >worker.pid; read x <>never" & wait'`
+	for victim, want := range map[string]string{"front": "signal: killed", "supervisor": "exit status 125"} {
+		t.Run(victim+" is killed", func(t *testing.T) {
+			t.Parallel()
+			s := script(t, true, "echo $$ >front.pid; "+job)
+			worker, spared := s.pid("worker"), []int{s.pid("waiter"), s.pid("earlier")}
+			s.check(syscall.Kill(s.pid(victim), syscall.SIGKILL))
+			s.awaitState(s.pid("command"), "gone")
+			if victim == "front" {
+				s.touch("lost") // otherwise the worker may run on for a second
+				if got := s.line("released"); got != "worker alive: false" {
+					t.Errorf("at the release: got %q, want no worker", got)
+				}
+			}
+			if got, state := s.status(), procStatus(worker, "State"); got != want || state != "" {
+				t.Errorf("got %s and the worker's state %q, want %s and no worker", got, state, want)
+			}
+			for _, pid := range spared {
+				if got := procStatus(pid, "ShdPnd"); got != "0000000000000000" {
+					t.Errorf("process %d is not part of the job: got the pending signals %q, want a live process without any", pid, got)
+				}
+			}
+		})
+	}
+}
+
 func TestFrontEndsJobOfDeadSupervisor(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
