@@ -48,3 +48,33 @@ func TestIsOtherMachine(t *testing.T) {
 		}
 	}
 }
+
+// A machine that is published under two names would offer its GPUs twice.
+func TestFindTwin(t *testing.T) {
+	l := newLab(t)
+	withGPUs := func(name string, ids ...string) *hardware.Machine {
+		m := gpuMachine()
+		card := m.PCI[0]
+		m.HostName, m.PCI = name, nil
+		for _, id := range ids {
+			card.Address, card.IDs = "0000:0"+id+":00.0", []string{"gpu:GPU-" + id}
+			m.PCI = append(m.PCI, card)
+		}
+		return m
+	}
+	must(Publish(t.Context(), l.admin, withGPUs("box", "a", "b"), hardware.Options{}))(t)
+	for _, test := range []struct {
+		machine *hardware.Machine
+		want    string
+	}{
+		{withGPUs("box", "a", "b"), ""},
+		{withGPUs("new", "c", "d"), ""},
+		{withGPUs("renamed", "c", "b"), "box"},
+	} {
+		wanted := must(test.machine.Providers(hardware.Options{}))(t)
+		twin := must(FindTwin(t.Context(), l.agent(test.machine.HostName), wanted))(t)
+		if (twin == nil) != (test.want == "") || (twin != nil && twin.Host != test.want) {
+			t.Errorf("%s: got the twin %+v, want the host %q", test.machine.HostName, twin, test.want)
+		}
+	}
+}
