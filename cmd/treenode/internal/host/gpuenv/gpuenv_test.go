@@ -1,9 +1,11 @@
 package gpuenv
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -266,6 +268,70 @@ func TestRenumber(t *testing.T) {
 		got := Renumber([]string{"OTHER=5", cudaVisible + "=" + before})
 		if got[0] != "OTHER=5" || got[1] != cudaVisible+"="+want {
 			t.Errorf("%q: got %q, want the value %q", before, got, want)
+		}
+	}
+}
+
+// A job has three of four cards. A problem counts on each of the three, and a process does not count on the fourth.
+func TestEveryClaimedCardIsChecked(t *testing.T) {
+	var mine []devicelock.Claimed
+	var healthy []nvsmi.Card
+	for i, letter := range []string{"a", "b", "c", "d"} {
+		healthy = append(healthy, nvsmi.Card{Index: i, Address: "0000:0" + letter + ":00.0", UUID: "GPU-" + letter})
+		c := claimed("gpu:GPU-"+letter, "9")
+		c.Name, c.Resources["PGPU"] = letter, []wire.Device{{Identifier: healthy[i].Address}}
+		mine = append(mine, c)
+	}
+	mine = mine[1:]
+	var report nvsmi.Report
+	d := &Driver{Root: hardware.Root(t.TempDir()), Query: func(context.Context) (nvsmi.Report, error) { return report, nil }}
+	for want, spoil := range map[string]func(*nvsmi.Card){
+		"in use without a claim by": func(c *nvsmi.Card) { c.Processes = []nvsmi.Process{{PID: 7, Type: "C", Name: "train"}} },
+		"over half full":            func(c *nvsmi.Card) { c.Usage = nvsmi.Usage{MemoryMiB: 1000, UsedMiB: 900} },
+		"requires a reset":          func(c *nvsmi.Card) { c.Unusable = "it requires a reset" },
+		"MIG mode":                  func(c *nvsmi.Card) { c.MIG = true },
+		"does not list it":          func(c *nvsmi.Card) { c.UUID = "GPU-replaced" },
+		"does not respond":          func(c *nvsmi.Card) { report.Lost = []string{c.Address} },
+	} {
+		for i := range healthy {
+			report = nvsmi.Report{Cards: slices.Clone(healthy)}
+			spoil(&report.Cards[i])
+			gpus, _ := FromClaim(mine)
+			gpus, _ = d.Check(t.Context(), gpus)
+			for j, g := range gpus {
+				if got, spoiled := g.Problem(), j+1 == i; (got != "") != spoiled || (spoiled && !strings.Contains(got, want)) {
+					t.Errorf("card %d has the problem %q: got %q for card %d", i, want, got, j+1)
+				}
+			}
+			report = nvsmi.Report{Cards: healthy}
+			gpus, _ = d.Check(t.Context(), gpus)
+			if i := slices.IndexFunc(gpus, func(g GPU) bool { return g.Problem() != "" }); i >= 0 {
+				t.Errorf("after the problem %q has ended: got %q, want none", want, gpus[i].Problem())
+			}
+		}
+	}
+	if got, want := prepare(t, d, Auto, mine...), "A=1 CUDA=1,2,3 CUDA_DEVICE_ORDER=PCI_BUS_ID NVIDIA=GPU-b,GPU-c,GPU-d"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestIndicesOnlyIfAllAreCertain(t *testing.T) {
+	certain, doubtful := GPU{vendor: nvidia, uuid: "GPU-a", index: "1", indexCertain: true}, GPU{vendor: nvidia, uuid: "GPU-b", index: "2"}
+	for _, tt := range []struct {
+		inherited string
+		gpus      []GPU
+		want      string
+	}{
+		{"CUDA_DEVICE_ORDER=FASTEST_FIRST", []GPU{certain}, "CUDA=1 CUDA_DEVICE_ORDER=PCI_BUS_ID NVIDIA=GPU-a"},
+		{"CUDA_MPS_PIPE_DIRECTORY=/mps", []GPU{certain}, "CUDA_MPS_PIPE_DIRECTORY=/mps CUDA=GPU-a NVIDIA=GPU-a"},
+		{"", []GPU{certain, doubtful}, "CUDA=GPU-a,GPU-b NVIDIA=GPU-a,GPU-b"},
+		{"", []GPU{doubtful, certain}, "CUDA=GPU-b,GPU-a NVIDIA=GPU-b,GPU-a"},
+		{"HABANA_VISIBLE_DEVICES=all", []GPU{{vendor: gaudi, index: "3"}, {vendor: gaudi, index: "5"}}, "CUDA= ROCR= NVIDIA=void HABANA_VISIBLE_MODULES=3,5"},
+		{"", []GPU{certain, {vendor: nvidia, Unusable: "it requires a reset"}}, ""},
+	} {
+		env, err := Environ(strings.Fields(tt.inherited), tt.gpus, Auto)
+		if got := strings.ReplaceAll(strings.Join(env, " "), "_VISIBLE_DEVICES", ""); got != tt.want || (err != nil) != (tt.want == "") {
+			t.Errorf("with %q and %+v: got %q and the error %v, want %q", tt.inherited, tt.gpus, got, err, tt.want)
 		}
 	}
 }
