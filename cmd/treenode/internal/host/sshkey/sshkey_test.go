@@ -52,3 +52,29 @@ func TestOptionsNameDefaultKeys(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestRemoveRevokesEveryKeyOfOneUser(t *testing.T) {
+	const anns = "restrict ssh-ed25519 AAAA treenode-login:ann\n"
+	const others = "restrict ssh-ed25519 BBBB treenode-login:anna\nssh-rsa CCCC ann\nssh-rsa DDDD old-treenode-login:ann\n"
+	newHome(t, map[string]string{authorizedKeys: anns + others + "restrict ssh-ed25519 EEEE treenode-login:ann", Name: "", Name + ".pub": anns, "id_rsa": ""})
+	if err := Remove("ann"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(pathOf(authorizedKeys)); string(got) != others {
+		t.Errorf("got the authorized keys %q, want %q", got, others)
+	}
+	for name, want := range map[string]bool{Name: false, Name + ".pub": false, "id_rsa": true} {
+		if got := exists(name); got != want {
+			t.Errorf("%s exists: got %t, want %t", name, got, want)
+		}
+	}
+}
+
+func TestAuthorizeAcceptsOnlyABareKey(t *testing.T) {
+	newHome(t, nil)
+	for _, key := range []string{"", "pty ssh-ed25519 AAAA", "ssh-ed25519 AAAA comment", "ssh-ed25519 AAAA\n", "\nssh-ed25519 AAAA"} {
+		if err := Authorize(key, "ann"); err == nil || exists(authorizedKeys) {
+			t.Errorf("%q: got the error %v and a file: %t, want an error and no file", key, err, exists(authorizedKeys))
+		}
+	}
+}
