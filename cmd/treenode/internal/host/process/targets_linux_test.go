@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -93,6 +94,30 @@ func TestJobIsKilledAfterItsShortestGracePeriod(t *testing.T) {
 		s.term.kill()
 		wantSignals(t, "after the next round", "KILL none", late, earlier)
 	})
+}
+
+func TestDescendantsIncludeGrandchildren(t *testing.T) {
+	shell := exec.Command("sh", "-c", "sleep 1000 & echo $!; wait")
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	out, _ := shell.StdoutPipe()
+	if err := shell.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer shell.Wait()
+	defer syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
+	var grandchild int
+	if _, err := fmt.Fscan(out, &grandchild); err != nil {
+		t.Fatal(err)
+	}
+	var got []int
+	for _, p := range descendants(nil) {
+		if p.pid == shell.Process.Pid || p.pid == grandchild {
+			got = append(got, p.pid)
+		}
+	}
+	if want := []int{shell.Process.Pid, grandchild}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want the shell and then its child: %v", got, want)
+	}
 }
 
 func TestOnlyTheCommandsExitEndsTheJob(t *testing.T) {
