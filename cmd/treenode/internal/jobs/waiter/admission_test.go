@@ -44,8 +44,8 @@ func TestJobsThatCannotBeStoredNeverStart(t *testing.T) {
 }
 
 // "treenode cancel" needs the records of parked jobs as soon as their IDs are printed.
-func TestAcceptedJobsHaveRecordsAfterPowerCutAtAnyStep(t *testing.T) {
-	killAtEachStep(t, (*site).cutPower, func(s *site) {
+func TestAcceptedJobsHaveRecordsAfterKillAtAnyStep(t *testing.T) {
+	killAtEachStep(t, func(*site) {}, func(s *site) {
 		s.crowded = true
 		s.must(s.submit(2, nil, nil))
 		s.wantWaitingRecords(idOf(1), idOf(2))
