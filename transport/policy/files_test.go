@@ -64,6 +64,7 @@ func TestLaterFilesTakePrecedence(t *testing.T) {
 		{Files{File: file, Dirs: []string{one, two}}, nil, "d"},
 		{Files{File: file, Dirs: []string{two, one}}, nil, "c"},
 		{Files{Dirs: []string{two}}, nil, "d"},
+		{Files{File: file, Dirs: []string{one}}, map[string]string{"policy.d/30.yaml": ruleForRole("b")}, "c"},
 	} {
 		writeFiles(t, dir, c.add)
 		p, err := Load(Secure, c.files)
@@ -78,13 +79,15 @@ func TestLaterFilesTakePrecedence(t *testing.T) {
 
 func TestLoadErrorNamesFile(t *testing.T) {
 	dir := t.TempDir()
-	writeFiles(t, dir, map[string]string{"good.yaml": ruleForRole("a"), "d/bad.yaml": "ours: 'role:a and'", "large/x": strings.Repeat("#", maxFileBytes+1)})
+	writeFiles(t, dir, map[string]string{"good.yaml": ruleForRole("a"), "d/bad.yaml": "ours: 'role:a and'", "plain/policy.yaml": ruleForRole("a"),
+		"plain/policy.d": "not a directory", "large/x": strings.Repeat("#", maxFileBytes+1)})
 	at := func(name string) string { return filepath.Join(dir, name) }
 	for _, c := range []struct {
 		files Files
 		part  string
 	}{
 		{Files{File: at("none.yaml")}, "none.yaml"},
+		{Files{File: at("plain/policy.yaml")}, "policy.d"},
 		{Files{File: dir}, "is not a regular file"},
 		{Files{File: at("good.yaml"), Dirs: []string{at("none")}}, "policy-dir"},
 		{Files{Dirs: []string{at("d")}}, "bad.yaml:1: ours: "},
@@ -159,5 +162,29 @@ func TestLinkInDirectoryIsRead(t *testing.T) {
 	}
 	if got := allowedRoles(p); got != "b" {
 		t.Errorf("got the allowed roles %q, want only b", got)
+	}
+}
+
+// A node that ignored a change of its files would keep rights that an operator has withdrawn.
+func TestFileAndDirectoryAreEachReloaded(t *testing.T) {
+	dir := t.TempDir()
+	for _, files := range []Files{{File: filepath.Join(dir, "rules.yaml")}, {Dirs: []string{dir}}} {
+		writeFiles(t, dir, map[string]string{"rules.yaml": ruleForRole("a")})
+		p, err := Load(Secure, files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Reloader() == nil {
+			t.Fatalf("%+v: got no reloader, want one", files)
+		}
+		for _, content := range []string{ruleForRole("b"), "ours: 'role:a and'"} {
+			writeFiles(t, dir, map[string]string{"rules.yaml": content})
+			valid := content == ruleForRole("b")
+			for range 2 { // a forced poll repeats its outcome
+				if reloaded, err := p.Look(true); reloaded != valid || (err == nil) != valid || allowedRoles(p) != "b" {
+					t.Errorf("%+v with %q: got reloaded = %t, the error %v and the roles %q, want %t and b", files, content, reloaded, err, allowedRoles(p), valid)
+				}
+			}
+		}
 	}
 }

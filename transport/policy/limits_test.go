@@ -44,9 +44,18 @@ func TestNoRuleLiftsCallersLimits(t *testing.T) {
 
 func TestMistypedRuleAllowsNothing(t *testing.T) {
 	admin := auth.Identity{User: "a", Project: "p", Roles: []string{"admin"}}
-	for _, text := range []string{"%@", "role:x or % @", "role:admin%(unknown)s"} {
+	for _, text := range []string{
+		"%@", "role:x or % @", "role:admin%(unknown)s", "project_id:p%(unknown)s", "project_id:%(unknown)s%(project_id)s",
+		"not role:", "not :admin", "not https://h/check", "'ab:a",
+	} {
 		if p, err := New(Secure, []byte(`"`+Backup+`": "`+text+`"`)); err == nil && p.Allows(Backup, admin, "") {
 			t.Errorf("%q: got a rule that allows the action, want an error or a rule that denies it", text)
 		}
+	}
+}
+
+func TestZeroPolicyAllowsNothing(t *testing.T) {
+	if new(Policy).Allows(Backup, *auth.Admin(), "") {
+		t.Error("got the action allowed, want it denied")
 	}
 }
