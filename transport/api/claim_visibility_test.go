@@ -65,6 +65,7 @@ func TestMemberSeesOnlyOwnClaimsAndHoldsOfTheProject(t *testing.T) {
 	check("the stops", l.claimsShown("bob", "/v1/consumers/%s/stops"), "1356")
 	check("the list", claimsIn(t, l.want(200, "bob", "GET /v1/holds", ""), "holds"), "136")
 	check("the list of dan", claimsIn(t, l.want(200, "bob", "GET /v1/holds?user=dan", ""), "holds"), "")
+	check("the list of the project", claimsIn(t, l.want(200, "bob", "GET /v1/holds?project=vision", ""), "holds"), "13")
 	check("a member's renewal", renew("bob", "holds"), "1356")
 	check("a user's renewal", renew("ann", "holds"), "34")
 
@@ -81,13 +82,27 @@ func TestMemberSeesOnlyOwnClaimsAndHoldsOfTheProject(t *testing.T) {
 	check("what a user can resume", renew("ann", "resumable"), "3")
 	check("a member's losses", renew("bob", "losses"), "136")
 	check("a user's losses", renew("ann", "losses"), "3")
+
+	// Without the bound, the holder of a claim that only others may resume would take it for released.
+	record, _ := l.node.View().Tree.ExpiredClaim(claimUUID(2))
+	if got := l.renewClaim("bob", 2, 0).ResumableFrom; got != record.Hold.Fence+1 {
+		t.Errorf("got the lowest resumable fence %d, want %d", got, record.Hold.Fence+1)
+	}
+	seen := l.node.View().Index
+	l.txn(200, "olga", releaseOp(1), releaseOp(2), releaseOp(6))
+	releases := fmt.Sprintf(`{"losses_after": %d, "consumers": [%q, %q]}`, seen, claimID(1), claimID(2))
+	check("the releases of expired claims", claimsIn(t, l.want(200, "bob", "POST /v1/holds/renew", releases), "losses"), "1")
 }
 
 func TestUserReadsOnlyHistoryOfOwnClaims(t *testing.T) {
 	l := newOwnersLab(t)
 	l.txn(200, "olga", releaseOp(1), releaseOp(4), `{"name_consumer": {"consumer": "`+claimID(2)+`", "name": "theirs"}}`,
 		`{"name_consumer": {"consumer": "`+claimID(3)+`", "name": "mine"}}`)
+	l.txn(200, "olga", holdOp(3, forAnHour))
 	l.restart()
+	if got := l.want(200, "ann", "GET /v1/history?of=mine", ""); !strings.Contains(got, `"until"`) || strings.Contains(got, `"client"`) {
+		t.Errorf("got %s, want the new end without the address of the administrator", got)
+	}
 	if got, want := l.claimsShown("ann", "/v1/history?of=%s"), "34"; got != want {
 		t.Errorf("got the histories of the claims %q, want %q", got, want)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/storetest"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -93,5 +95,76 @@ func TestLossHasTheEndOfTheLastExpiredClaim(t *testing.T) {
 		if got := l.renew("ann", 0).Losses; len(got) != 1 || !got[0].Expired || !got[0].Until.Equal(want) {
 			t.Errorf("%s: got the losses %+v, want an expiry with the end %v", end, got, want)
 		}
+	}
+}
+
+// A job stops when it hears of a loss, and otherwise goes on using what it had.
+func TestOnlyChangeThatTakesResourcesIsALoss(t *testing.T) {
+	l := newStoredLab(t)
+	l.txn(200, "olga", `{"create_provider": {"name": "spare"}}`)
+	for _, provider := range []string{"other", "spare"} {
+		l.txn(200, "olga", `{"put_inventories": {"provider": "`+provider+`", "inventories": {"VCPU": {"total": 99}, "DISK_GB": {"total": 99}}}}`)
+	}
+	const owner, both = `"project": "vision", "user": "ann",`, twoCPUs + `, "DISK_GB": 2`
+	for i, c := range []struct {
+		provider, resources, owner string
+		losses                     int
+	}{
+		{"other", both, owner, 0},
+		{"other", `"VCPU": 3, "DISK_GB": 2`, owner, 0},
+		{"other", `"VCPU": 2, "DISK_GB": 1`, owner, 1},
+		{"other", twoCPUs, owner, 1},
+		{"other", both, `"project": "web", "user": "ann",`, 1},
+		{"spare", both, owner, 1},
+	} {
+		l.txn(200, "ann", claimOp(i+1, "other", both), holdOp(i+1, leased))
+		seen := l.node.View().Index
+		l.txn(200, "olga", claimOp(i+1, c.provider, c.resources, c.owner))
+		resp := l.renewClaim("ann", i+1, seen)
+		if len(resp.Losses) != c.losses {
+			t.Errorf("%+v: got the losses %+v, want %d", c, resp.Losses, c.losses)
+		}
+		if hold, _ := l.node.View().Tree.HoldOf(claimUUID(i + 1)); resp.Revisions[claimID(i+1)] != hold.Revision {
+			t.Errorf("%+v: got the revisions %v, want %d", c, resp.Revisions, hold.Revision)
+		}
+	}
+}
+
+// Older clients make an expired claim again instead of resuming it. Any other claim must get what it asks for.
+func TestOnlyTheSameClaimResumesAnExpiredOne(t *testing.T) {
+	l := newStoredLab(t)
+	for i, c := range []struct {
+		provider, resources, owner, end string
+		resumes                         bool
+	}{
+		{"other", oneCPU, "", leased, true},
+		{"box_NUMA0", oneCPU, "", leased, false},
+		{"other", twoCPUs, "", leased, false},
+		{"other", oneCPU, `"user": "ann",`, leased, false},
+		{"other", oneCPU, `"project": "web",`, leased, false},
+		{"other", oneCPU, "", `"lease_seconds": 90`, false},
+		{"other", oneCPU, "", leased + `, "for_seconds": 30`, false},
+	} {
+		l.txn(200, "max", claimOp(i+1, "other", oneCPU), holdOp(i+1, leased))
+		if err := l.node.EndHolds(); err != nil {
+			t.Fatal(err)
+		}
+		resumed := false
+		l.node.BeforeNext(func(cmd fsm.Command) { _, resumed = cmd.Txn.Ops[0].(tree.Resume) })
+		l.txn(200, "max", claimOp(i+1, l.uuidOf(c.provider).String(), c.resources, c.owner), holdOp(i+1, c.end))
+		if resumed != c.resumes {
+			t.Errorf("%+v: got resumed = %t, want %t", c, resumed, c.resumes)
+		}
+	}
+}
+
+// A retry has less time left, and a ticket. If it counted as another request, it could not return the claim that exists.
+func TestRetryWithOtherWaitGetsTheSameClaim(t *testing.T) {
+	l := newStoredLab(t)
+	for _, fields := range []string{`"wait_seconds": 9`, `"wait_seconds": 8, "ticket": "t", "details": {"pid": 7}`} {
+		l.want(200, "ann", "POST /v1/claims", strings.Replace(findCPU, `"for_seconds"`, fields+`, "for_seconds"`, 1), wire.HeaderRequestID, requestID(99).String())
+	}
+	if got := l.node.View().Tree.NumConsumers(); got != 1 {
+		t.Errorf("got %d claims, want 1", got)
 	}
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobfield"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -191,4 +194,44 @@ func copyOf(t *testing.T, original *storetest.Node) *storetest.Node {
 		}
 	}
 	return node
+}
+
+// Job IDs are short, so the job that starts during a cancellation may be somebody else's.
+func TestCancellationSparesJobOfOthersThatStartsMeanwhile(t *testing.T) {
+	l := newJobLab(t)
+	l.enqueue(1)
+	l.served = func() {
+		l.apply(existingClaim{project: "vision", user: "cy", hold: tree.SetHold{Lease: 60}}.ops(runClaim(1), "")...)
+	}
+	l.want(200, "ann", "POST /v1/jobs/cancel", `{"mine": true}`)
+	l.wantJobs("olga", "", "1 running")
+}
+
+func TestAdministratorWhoIsDemotedDuringUploadCancelsNoJobOfOthers(t *testing.T) {
+	l := newJobLab(t)
+	l.start(1, "", "other")
+	body := &onRead{strings.NewReader(`{"user": "ann"}`), func() { l.apply(tree.UpdateUser{Name: "max", Roles: []string{"user"}}) }}
+	r, w := httptest.NewRequestWithContext(t.Context(), "POST", "/v1/jobs/cancel", body), httptest.NewRecorder()
+	r.Header = http.Header{auth.TokenHeader: {"max"}, "Content-Type": {"application/json"}}
+	l.s.ServeHTTP(w, r)
+	l.wantJobs("olga", "", "1 running")
+}
+
+// A new submission may retry a replaceable job of its name. Any other job would then run twice.
+func TestOnlyJobThatNoLongerCountsIsReplaceable(t *testing.T) {
+	l := newJobLab(t)
+	l.apply(endedJob(1, "", tree.JobFailed, 1), endedJob(2, "", tree.JobDone, 0), endedJob(3, "", tree.JobFailed, 1), endedJob(4, "", tree.JobFailed, 1))
+	l.apply(tree.DismissJobs{Jobs: []tree.JobID{3}}, tree.SubmitJob{Job: jobSpec(5, ""), RetryOf: 4})
+	for n := tree.JobID(6); n <= 8; n++ {
+		l.start(n, "", "other")
+	}
+	l.apply(tree.CancelJobs{By: "ann", Jobs: []tree.JobID{7}}, tree.CancelJobs{By: "olga", Jobs: []tree.JobID{8}})
+	done, _ := l.View().Tree.Job(2)
+	end := done.Ended + tree.Time(jobid.CountsFor.Microseconds())
+	for now, want := range map[tree.Time]string{end - 1: "1 failed 1, 7 running stopping", end: "1 failed 1, 2 done 0, 7 running stopping"} {
+		l.Clock = func(uint64) tree.Time { return now }
+		if got := summarizeJobs(decoded[wire.JobList](t, l.want(200, "ann", "POST /v1/jobs/search", `{"replaceable": true}`))); got != want {
+			t.Errorf("%d microseconds before job 2 stops counting: got %s, want %s", end-now, got, want)
+		}
+	}
 }

@@ -42,3 +42,16 @@ func TestPartIsGoneOnlyWhenItCannotRun(t *testing.T) {
 	l.apply(tree.SetUnclaimed{Host: tree.ByName("other")}) // an agent reports that job 1 is gone
 	l.wantJobs("ann", "active=true", "3 running out of touch")
 }
+
+// The waiter starts the next part once this one is gone.
+func TestPartThatRunsIsNotOutOfTouch(t *testing.T) {
+	l := newJobLab(t)
+	l.startInParts(1)
+	l.startInParts(2)
+	l.expire(submittedClaim(2))
+	l.apply(tree.SetUnclaimed{Host: tree.ByName("other"), Uses: []tree.UnclaimedUse{{Job: true, Consumer: submittedClaim(2)}}})
+	l.apply(tree.SubmitJob{Job: jobSpec(3, "")}, tree.SubmitJob{Job: jobSpec(4, "")}, tree.SubmitJob{Job: jobSpec(5, "")})
+	l.enqueue(3)
+	l.lease(submittedClaim(4), "other")
+	l.wantJobs("ann", "active=true", "1 running, 2 running, 3 waiting, 4 waiting")
+}

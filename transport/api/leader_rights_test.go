@@ -125,3 +125,45 @@ func TestPreconditionsConfineCallerBeforeLevel9(t *testing.T) {
 		}
 	}
 }
+
+// Before level 9, a forwarded transaction has no caller, and the leader judges it by its preconditions.
+func TestDeniedNeedsConfiningPreconditionsBeforeLevel9(t *testing.T) {
+	held, absent, foreign, unknown := claimUUID(1), claimUUID(2), claimUUID(3), claimUUID(4)
+	conditions := []tree.Precondition{
+		{Kind: tree.ConsumerHeld, Consumer: held, Project: "ml"}, {Kind: tree.ConsumerAbsent, Consumer: absent},
+		{Kind: tree.ConsumerHeld, Consumer: foreign, Project: "web"}, {Kind: tree.ConsumerGeneration, Consumer: unknown, Project: "ml"},
+	}
+	claim := func(project, user string, consumers ...tree.UUID) (op tree.Claim) {
+		for _, id := range consumers {
+			op.Consumers = append(op.Consumers, tree.ConsumerClaim{Consumer: id, Project: project, User: user, Allocations: make([]tree.AllocationOf, 1)})
+		}
+		return op
+	}
+	release := func(consumers ...tree.UUID) tree.Op { return tree.Release{Consumers: consumers} }
+	lease := func(id tree.UUID) tree.Op { return tree.SetHold{Consumer: id, Lease: 60} }
+	empty := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: held, Project: "ml", User: "eva"}}}
+	for want, transactions := range map[bool][][]tree.Op{
+		true: {
+			{claim("ml", "eva", held, absent), lease(absent), lease(absent), tree.SetHold{Consumer: held, For: 1}},
+			{tree.SetName{Of: tree.OfConsumer, UUID: held}, tree.SetDetails{Consumer: held}, release(held, absent)},
+		},
+		false: {
+			{claim("ml", "eva", absent)}, {claim("web", "eva", held)}, {claim("ml", "max", held)}, {claim("ml", "eva", foreign, held), lease(foreign)},
+			{release(foreign, held)}, {release(held, unknown)}, {lease(foreign)}, {tree.SetHold{Consumer: held}},
+			{release(held), claim("ml", "eva", held)}, {empty, claim("ml", "eva", held)},
+			{tree.SetName{Of: tree.OfConsumer, UUID: foreign}}, {tree.SetDetails{Consumer: foreign}},
+		},
+	} {
+		for _, ops := range transactions {
+			if _, denied := Denied(policy.Default(), callers["member"], policy.WriteHolds, &tree.Txn{Preconditions: conditions, Ops: ops}); (denied == "") != want {
+				t.Errorf("%+v: got the denied action %q, want allowed = %t", ops, denied, want)
+			}
+		}
+	}
+	for host, want := range map[string]bool{"x": true, "y": false} {
+		txn := tree.Txn{Preconditions: []tree.Precondition{{Kind: tree.OwnHost, Provider: tree.ByName(host)}}, Ops: []tree.Op{tree.MoveProvider{}}}
+		if _, denied := Denied(policy.Default(), callers["agent"], policy.OwnHost, &txn); (denied == "") != want {
+			t.Errorf("the agent of x, confined to %s: got the denied action %q, want allowed = %t", host, denied, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -39,5 +40,28 @@ func TestRemovedAdministratorAddsNoMember(t *testing.T) {
 	l.s.ServeHTTP(w, r)
 	if calls := l.node.Calls(); w.Code != http.StatusUnauthorized || len(calls) > 0 {
 		t.Errorf("got the status %d and the calls %q, want 401 and no call", w.Code, calls)
+	}
+}
+
+func TestNewUserGetsNoMoreThanWasAsked(t *testing.T) {
+	l := newStoredLab(t)
+	add := func(status int, name, fields string) {
+		t.Helper()
+		l.want(status, "olga", "POST /v1/users", fmt.Sprintf(`{"name": %q, "token_sha256": "%x"%s}`, name, [32]byte(tokenHash(name)), fields))
+	}
+	add(400, "eva", "") // the node accepts no stored tokens
+	l.reconfigure(l.node, Config{OtherUsers: func(name string) string { return map[string]string{"nova": "the token file"}[name] }})
+	add(409, "nova", "") // the new user would own the claims of the other one
+	add(400, "eva", `, "system": true, "project": "web"`)
+	for name, c := range map[string]struct{ fields, want string }{
+		"eva":         {"", "default [user]"},
+		"sam":         {`, "system": true, "roles": ["reader"]`, " [reader]"},
+		"rita":        {`, "roles": ["reader"]`, "default [reader]"},
+		"agent:other": {`, "roles": ["agent"]`, " [agent]"},
+	} {
+		add(200, name, c.fields)
+		if u, _ := l.node.View().Tree.FindUser(name); fmt.Sprint(u.Project, " ", u.Roles) != c.want {
+			t.Errorf("%s: got the project %q and the roles %q, want %s", name, u.Project, u.Roles, c.want)
+		}
 	}
 }

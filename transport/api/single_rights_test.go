@@ -157,6 +157,7 @@ func TestResponseShowsOnlyWhatTheCallerMayRead(t *testing.T) {
 		{consumers, "GET /v1/consumers/" + claimID(2) + "/hold", "", "intruder"},
 		{consumers, "PUT /v1/consumers/" + claimID(1) + "/hold?dry_run=true", `{"for_seconds": 7200}`, "0000000a"},
 		{consumers, "PUT /v1/limits/vision/VCPU?dry_run=true", `{"limit": 1}`, "0000000a"},
+		{[]string{policy.ReadConsumers, policy.WriteConsumers, policy.WriteHolds}, "DELETE /v1/consumers/" + claimID(1) + "?dry_run=true", "", "stranger"},
 		{consumers, "GET /v1/watch?after=0&objects=true", "", "stranger"},
 		{consumers, "GET /v1/watch?after=0&below=box", "", "intruder"},
 		{providers, "GET /v1/queue", "", "burnt"},
