@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
@@ -19,6 +21,8 @@ type endable struct {
 	// host is empty for a waiting job. A claim with a lease is a running job's.
 	host              string
 	lease, forSeconds int64
+	// expired is set for a job that runs on after its lease has run out.
+	expired bool
 }
 
 var endables = []endable{
@@ -28,9 +32,12 @@ var endables = []endable{
 	{id: "a4000000", user: "ann", host: "h1", forSeconds: 3600},
 	{id: "a5000000", login: "ann", host: "h2", forSeconds: 3600},
 	{id: "a6000000", user: "ann", host: "h1"},
+	{id: "a7000000", user: "ann", host: "h1", lease: 600, expired: true},
+	{id: "a8000000", login: "ann", host: "h2", lease: 600, expired: true},
 	{id: "b1000000", name: "train", user: "bob", login: "ann", host: "h1", lease: 600},
 	{id: "b3000000", name: "train", user: "bob"},
 	{id: "b5000000", login: "bob", host: "h1", forSeconds: 3600},
+	{id: "b7000000", user: "bob", login: "ann", host: "h1", lease: 600, expired: true},
 }
 
 // ops returns the operations that add a claim, and its job if it has one.
@@ -53,12 +60,12 @@ func (e endable) ops(job wire.JobSpec) []wire.Op {
 // isEnded reports whether a job or a claim is canceled or gone.
 func (e endable) isEnded(t *testing.T, c *client.Client) bool {
 	t.Helper()
-	if e.host == "" {
+	if e.host == "" || e.expired {
 		list, err := c.Jobs(t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{e.id}}})
 		if err != nil || len(list.Jobs) != 1 {
 			t.Fatalf("got the jobs %+v and the error %v, want job %s", list.Jobs, err, e.id)
 		}
-		return list.Jobs[0].Ended()
+		return list.Jobs[0].State == wire.JobCanceled || list.Jobs[0].Stopping
 	}
 	claim, err := c.DescribeClaim(t.Context(), consumerOfID(e.id), "")
 	if err != nil && client.CodeOf(err) != wire.CodeConsumerNotFound {
@@ -67,19 +74,32 @@ func (e endable) isEnded(t *testing.T, c *client.Client) bool {
 	return err != nil || claim.Hold.CanceledBy != ""
 }
 
-func addEndables(t *testing.T, c *client.Client) {
+func addEndables(t *testing.T, store *clienttest.Store, c *client.Client) {
 	t.Helper()
-	var ops []wire.Op
+	var expiring, ops []wire.Op
+	reports := map[string][]wire.UnclaimedUse{}
 	for _, host := range []string{"h1", "h2"} {
 		if _, err := c.Populate(t.Context(), client.PopulateProvider{Name: host, Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, e := range endables {
+	for i, e := range endables {
 		job := wire.JobSpec{ID: e.id, Name: e.name, Project: "lab", User: e.user, Login: e.login}
-		if e.host != "" {
+		if e.expired {
+			expiring = append(expiring, e.ops(job)...)
+			reports[e.host] = append(reports[e.host], wire.UnclaimedUse{Job: true, Consumer: consumerOfID(e.id), PID: int64(100 + i)})
+		} else if e.host != "" {
 			ops = append(ops, e.ops(job)...)
 		} else if _, err := c.SubmitJob(t.Context(), job); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := c.Txn(t.Context(), wire.Txn{Ops: expiring})
+	if err := errors.Join(err, store.EndHolds()); err != nil {
+		t.Fatal(err)
+	}
+	for host, uses := range reports {
+		if err := c.ReportUnclaimedAsOf(t.Context(), host, uses, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -90,20 +110,27 @@ func addEndables(t *testing.T, c *client.Client) {
 
 // The caller is the administrator bob, so only the command's own selection spares a job.
 func TestCommandsEndExactlyWhatTheySelect(t *testing.T) {
+	for name, value := range map[string]string{"TREENODE_USER": "ann", "TREENODE_BELOW": "h2", "TREENODE_YES": "true"} {
+		t.Setenv(name, value) // no variable may change a selection, or confirm it
+	}
 	for _, c := range []struct {
 		command, want string
 		code          int
 	}{
-		{command: "claim release --user ann", want: "a1 a2 a3 a4 a5"},
+		{command: "claim release --user ann", want: "a1 a2 a3 a4 a5 a7 a8"},
 		{command: "claim release --user ann --waiting", want: "a3"},
 		{command: "claim release --user ann --dry-run"},
-		{command: "claim release --mine", want: "b1 b3"},
+		{command: "claim release", code: cmdutil.ExitUsage},
+		{command: "claim release --mine", want: "b1 b3 b7"},
 		{command: "claim release a1000000 b5000000 a6000000", want: "a1 a6 b5"},
 		{command: "cancel --user ann train --state running --yes", want: "a1"},
 		{command: "cancel --user ann a1000000 b1000000 --yes", code: cmdutil.ExitUsage},
-		{command: "cancel --below h1 --yes", want: "a1 b1"},
-		{command: "cancel --below h1 --user ann --yes", want: "a1"},
-		{command: "cancel --below h1 --mine --yes", want: "b1"},
+		{command: "cancel --user ann --yes", want: "a1 a2 a3 a7 a8"},
+		{command: "cancel --user ann", code: cmdutil.ExitUsage},
+		{command: "cancel train", want: "b1 b3"},
+		{command: "cancel --below h1 --yes", want: "a1 a7 b1 b7"},
+		{command: "cancel --below h1 --user ann --yes", want: "a1 a7"},
+		{command: "cancel --below h1 --mine --yes", want: "b1 b7"},
 	} {
 		store := clienttest.New(t)
 		admin, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
@@ -111,7 +138,7 @@ func TestCommandsEndExactlyWhatTheySelect(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(admin.Close)
-		addEndables(t, admin)
+		addEndables(t, store, admin)
 		callAs(store, "bob:lab", "admin")
 		out, errs, code := run(t, "", strings.Fields(c.command+" --endpoint "+store.URL)...)
 		var ended []string
