@@ -483,6 +483,21 @@ func TestMembersAreNotChangedTwice(t *testing.T) {
 	}
 }
 
+// A change without a request ID would be executed once for each node that gets it.
+func TestSlowChangeOfMembersIsNotHedged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 2)
+		for _, n := range cluster.nodes {
+			n.failAlways(slowly(serves))
+		}
+		ok(t, c.RemoveMember(t.Context(), "n1"))
+		sent := slices.Concat(cluster.nodes[0].requests(), cluster.nodes[1].requests())
+		if changes := slices.DeleteFunc(sent, func(s seen) bool { return s.method == http.MethodGet }); len(changes) != 1 {
+			t.Errorf("got the requests %v, want one", changes)
+		}
+	})
+}
+
 func TestConcurrentCallers(t *testing.T) {
 	cluster, c := start(t, 3)
 	var wg sync.WaitGroup

@@ -121,6 +121,27 @@ func TestLossBehindAnotherError(t *testing.T) {
 	})
 }
 
+// The guard's conflict is proof enough, even if the cluster does not say afterwards whether the claim is gone.
+func TestGuardAloneShowsTheLoss(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		err := lock.Do(t.Context(), c, "a", lock.Options{}, func(ctx context.Context, term lock.Term) error {
+			wantError(t, store.EndHolds(), nil)
+			_, err := c.ClaimFound(ctx, client.FindClaim{Question: oneUnit("a", "VCPU"), Preconditions: []client.Precondition{term.Guard}})
+			store.Next(clienttest.Refuse(client.CodeUnauthenticated))
+			return err
+		})
+		wantError(t, err, lock.ErrLost)
+	})
+}
+
+func TestDoWaitsAgainAfterUnknownOutcome(t *testing.T) {
+	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+		store.Next(clienttest.LostRequest)
+		store.Next(clienttest.Refuse(client.CodeRequestIDExpired))
+		wantError(t, lock.Do(t.Context(), c, "a", lock.Options{}, doNothing), nil)
+	})
+}
+
 func TestDoWaitsAgainIfGrantIsReleased(t *testing.T) {
 	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
 		store.Next(func(node http.Handler, _ http.ResponseWriter, r *http.Request) {
