@@ -1,6 +1,7 @@
 package holds
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -80,6 +81,35 @@ func TestSilentHosts(t *testing.T) {
 		}
 		w.wantSilent("heard for a minute", dies, false)
 		b.depose()
+	})
+}
+
+// The jobs of a silent host get a minute to take their resources back. Only heartbeats without a gap count for that
+// minute, and not the time for which a new leader waits for the first.
+func TestSilentHostReturnsUnderNewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a, b := w.join("a"), w.join("b")
+		w.elect(a)
+		early, late, flapping, dead := w.addHost(1), w.addHost(2), w.addHost(3), w.addHost(4)
+		for _, host := range []tree.UUID{early, late, flapping, dead} {
+			a.sendHeartbeat(host, 30)
+		}
+		time.Sleep(100 * time.Second)
+		a.depose()
+		w.elect(b)
+		time.Sleep(scanInterval / 2)
+		b.sendHeartbeat(flapping, 1)
+		firstHeartbeat := map[tree.UUID]int{early: 0, late: 30, flapping: 20, dead: 1000}
+		for second := 0; second <= 100; second += 5 {
+			for host, first := range firstHeartbeat {
+				w.wantSilent(fmt.Sprintf("after %d s, with heartbeats from %d s on", second, first), host, second <= first+60)
+				if second >= first {
+					b.sendHeartbeat(host, 5)
+				}
+			}
+			time.Sleep(5 * time.Second)
+		}
 	})
 }
 

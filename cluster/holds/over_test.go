@@ -1,6 +1,8 @@
 package holds
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,18 +55,59 @@ func TestUncertainTimeEndsNoClaimInUse(t *testing.T) {
 	})
 }
 
+// startLimitedJob makes a claim with a lease of ten seconds, for its user's longest duration of ten minutes.
+func (w *testCluster) startLimitedJob() tree.UUID {
+	job := tree.UUID{7}
+	allocations := []tree.AllocationOf{{Provider: tree.ByName("farm"), Class: "PGPU", Amount: 1}}
+	w.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 600})
+	w.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Project: "lab", User: "ann", Allocations: allocations}}},
+		tree.SetHold{Consumer: job, For: (10 * time.Minute).Microseconds(), Lease: 10})
+	return job
+}
+
 func TestUncertainTimeMakesNoJobOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t)
-		job := tree.UUID{7}
-		allocations := []tree.AllocationOf{{Provider: tree.ByName("farm"), Class: "PGPU", Amount: 1}}
-		w.apply(tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 600})
-		w.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Project: "lab", User: "ann", Allocations: allocations}}},
-			tree.SetHold{Consumer: job, For: (10 * time.Minute).Microseconds(), Lease: 10})
+		job := w.startLimitedJob()
 		a := w.bootAhead(8 * time.Hour)
 		a.runJobs(10*time.Minute, job)
 		w.wantHeld("within its user's longest duration", job, true)
 		a.runJobs(2*time.Minute, job)
 		w.wantHeld("beyond its user's longest duration", job, false)
+	})
+}
+
+// The job is overdue however long the outage really was. It still gets as long as the outage, up to five minutes.
+func TestOverdueJobGetsGraceAfterOutage(t *testing.T) {
+	for outage, grace := range map[time.Duration]time.Duration{time.Minute: time.Minute, 8 * time.Hour: 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTestCluster(t)
+			job := w.startLimitedJob()
+			time.Sleep(12 * time.Minute)
+			w.append(fsm.EncodeBatch(w.now(), nil))
+			a := w.bootAhead(outage)
+			a.runJobs(grace-2*time.Second, job)
+			w.wantHeld(fmt.Sprintf("within the grace after %v", outage), job, true)
+			a.runJobs(4*time.Second, job)
+			w.wantHeld(fmt.Sprintf("beyond the grace after %v", outage), job, false)
+		})
+	}
+}
+
+// unknownTime is a node that has a clock, but does not know the cluster's time.
+type unknownTime struct{ *node }
+
+func (n unknownTime) Stamp() (tree.Time, error) { return n.now(), errors.New("the time is unknown") }
+
+func TestOnlyLeasesEndWhileTheTimeIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a := w.join("a")
+		a.Others = unknownTime{a}
+		timed, leased := w.hold(timedHold(1, 5*time.Second)), w.hold(leasedHold(2, 5))
+		w.elect(a)
+		time.Sleep(time.Minute)
+		w.wantHeld("a timed claim", timed, true)
+		w.wantHeld("a silent holder's claim", leased, false)
 	})
 }

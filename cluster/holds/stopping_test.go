@@ -41,3 +41,25 @@ func TestReleasedJobCountsAsStoppedOneLeaseAfterItsLastRenewal(t *testing.T) {
 		}
 	})
 }
+
+// The leader has never seen the lease, because the claim was made and released between two scans.
+func TestJobThatIsReleasedAtOnceGetsAWholeLeaseToStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		a := w.join("a")
+		w.elect(a)
+		time.Sleep(time.Minute + scanInterval/2)
+		job := w.hold(leasedHold(1, 10))
+		w.apply(tree.SetDetails{Consumer: job, Details: tree.Details{PID: 7}})
+		w.apply(tree.Release{Consumers: []tree.UUID{job}})
+		for _, step := range []struct {
+			wait time.Duration
+			want int
+		}{{10 * time.Second, 1}, {2 * time.Second, 0}} {
+			time.Sleep(step.wait)
+			if got := len(slices.Collect(a.View().Tree.Stopping())); got != step.want {
+				t.Errorf("after %v more: got %d claims whose jobs are stopping, want %d", step.wait, got, step.want)
+			}
+		}
+	})
+}
