@@ -14,9 +14,9 @@ import (
 
 // newLeader returns the Service of a leader whose state has the operations applied, and a function that sends it a request
 // through a follower.
-func newLeader(t *testing.T, ops ...tree.Op) (leader *Service, send func(Request)) {
+func newLeader(t *testing.T, ops ...tree.Op) (leader *Service, send func(Request) Response) {
 	t.Helper()
-	state, _, err := tree.New().Apply(1, tree.Txn{Ops: ops}, nil)
+	state, _, err := tree.New().Apply(tree.Time(time.Now().UnixMicro()), tree.Txn{Ops: ops}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,18 +25,23 @@ func newLeader(t *testing.T, ops ...tree.Op) (leader *Service, send func(Request
 	queue := waitqueue.New(waitqueue.Config{View: view, Now: now})
 	go queue.Run(t.Context())
 	leader = New(Config{View: view, Now: now, Queue: func() *waitqueue.Queue { return queue }})
-	follower := New(Config{
+	return leader, func(req Request) Response {
+		t.Helper()
+		resp, err := followerOf(leader).Do(t.Context(), req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resp
+	}
+}
+
+func followerOf(leader *Service) *Service {
+	return New(Config{
 		Leader: func() (string, bool, bool) { return "leader", false, true },
 		Call: func(ctx context.Context, _ string, _ peer.Verb, body []byte) ([]byte, error) {
 			return leader.HandlePeer(ctx, body)
 		},
 	})
-	return leader, func(req Request) {
-		t.Helper()
-		if _, err := follower.Do(t.Context(), req); err != nil {
-			t.Fatal(err)
-		}
-	}
 }
 
 // The idle limit may count only the time in which the agent would have seen short bursts of work.
