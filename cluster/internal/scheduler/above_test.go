@@ -55,6 +55,16 @@ func TestAcceptedJobWaitsForHigherLimit(t *testing.T) {
 	}
 }
 
+func TestOnlyItsOwnWaitingRecordKeepsAJobAboveALimit(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 1})
+	f.join("waiting", 2, by("ann"), f.accepted(1))
+	f.join("ended", 2, by("ann"), f.accepted(2))
+	f.apply(tree.EndJob{Job: tree.JobSpec{ID: 2, Project: "p", User: "ann"}, State: tree.JobFailed, ExitCode: 1})
+	f.join("bob's", 2, by("bob"), f.accepted(3))
+	f.want("who is rejected", f.serve(), "-ended -bob's")
+}
+
 func TestLongestDurationIsCheckedBeforeAJobsTurn(t *testing.T) {
 	f := newFarm(t, 1, 2)
 	f.join("running", 1, by("bob"), lasts(2*time.Hour))
