@@ -128,6 +128,24 @@ func TestOnlyChangeThatTakesResourcesIsALoss(t *testing.T) {
 			t.Errorf("%+v: got the revisions %v, want %d", c, resp.Revisions, hold.Revision)
 		}
 	}
+	// After an expiry alone, the holder claims everything again.
+	if err := l.node.EndHolds(); err != nil {
+		t.Fatal(err)
+	}
+	for n, want := range map[int]bool{1: true, 3: false} {
+		if got := l.renewClaim("ann", n, 0).Losses; len(got) != 1 || got[0].Expired != want {
+			t.Errorf("claim %d: got the losses %+v, want one with Expired = %t", n, got, want)
+		}
+	}
+}
+
+// A node that is behind can confirm a renewal, but cannot tell what has become of a claim.
+func TestRenewalNeedsTheStateOnlyToExplainALoss(t *testing.T) {
+	l, _ := newLeaseLab(t)
+	l.s.Node = staleOnlyNode{l.node}
+	l.want(200, "ann", "POST /v1/holds/renew", `{"consumers": ["`+claimID(1)+`"]}`)
+	l.want(503, "ann", "POST /v1/holds/renew", `{"consumers": ["`+claimID(1)+`"], "losses_after": 0}`)
+	l.want(503, "ann", "POST /v1/holds/renew", `{"consumers": ["`+claimID(1)+`", "`+claimID(9)+`"]}`)
 }
 
 // Older clients make an expired claim again instead of resuming it. Any other claim must get what it asks for.
@@ -156,6 +174,11 @@ func TestOnlyTheSameClaimResumesAnExpiredOne(t *testing.T) {
 			t.Errorf("%+v: got resumed = %t, want %t", c, resumed, c.resumes)
 		}
 	}
+	if err := l.node.EndHolds(); err != nil {
+		t.Fatal(err)
+	}
+	ops := claimOp(1, l.uuidOf("other").String(), oneCPU) + ", " + holdOp(1, leased)
+	l.want(409, "max", "POST /v1/txn", `{"preconditions": [{"state_revision": 1}], "ops": [`+ops+`]}`)
 }
 
 // A retry has less time left, and a ticket. If it counted as another request, it could not return the claim that exists.

@@ -235,3 +235,13 @@ func TestOnlyJobThatNoLongerCountsIsReplaceable(t *testing.T) {
 		}
 	}
 }
+
+// A cancellation without a project has no bound in the queue, where others may wait under the same ID.
+func TestMemberCancelsJobWithoutProjectOnlyAsItsOwner(t *testing.T) {
+	l := newJobLab(t)
+	l.queue = []cluster.QueueItem{{ID: "00000001", User: "bob"}}
+	l.want(200, "bob", "POST /v1/jobs/cancel", `{"jobs": ["00000001"]}`)
+	if want := []cluster.Cancellation{{ID: "00000001", By: "bob", OwnOnly: true}}; !slices.Equal(l.canceledOne, want) {
+		t.Errorf("got the cancellations %+v, want %+v", l.canceledOne, want)
+	}
+}

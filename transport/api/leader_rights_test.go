@@ -167,3 +167,24 @@ func TestDeniedNeedsConfiningPreconditionsBeforeLevel9(t *testing.T) {
 		}
 	}
 }
+
+// beforeLevel8 is a node of a cluster with a member that cannot confine a caller to their own claims.
+type beforeLevel8 struct{ *storetest.Node }
+
+func (n beforeLevel8) Read(context.Context, cluster.Level, uint64) (*fsm.View, error) {
+	older := *n.View()
+	older.Tree = older.Tree.WithRules(tree.RulesFourth - 1)
+	return &older, nil
+}
+
+func TestCallerWhomOldMembersCannotConfineIsRejected(t *testing.T) {
+	l := newStoredLab(t)
+	l.txn(200, "bob", claimOp(1, "other", oneCPU), holdOp(1, leased))
+	l.s.Node = beforeLevel8{l.node}
+	l.txn(503, "ann", releaseOp(1))
+	l.want(503, "ann", "POST /v1/claims", findCPU)
+	l.apply(tree.RemoveUser{Name: "bob"})
+	l.s.Node = beforeLevel9{l.node}
+	l.txn(401, "bob", releaseOp(1))
+	l.wantOwners("vision/bob")
+}
