@@ -1,10 +1,7 @@
 package setup
 
 import (
-	"crypto/tls"
 	"errors"
-	"net"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,11 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/input"
-	"github.com/treenode/treenode/cluster/storetest"
-	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/certs"
 )
 
@@ -85,34 +79,21 @@ func TestRevokedCertificatesStayRevoked(t *testing.T) {
 }
 
 func TestRevokeLocksOutOnlyItsMachine(t *testing.T) {
-	node := storetest.New()
-	server := httptest.NewUnstartedServer(api.New(node, api.Config{Auth: agentAuth{node}, OtherUsers: func(string) string { return "" }}))
-	port := server.Listener.Addr().(*net.TCPAddr).Port
-	c := newTestCluster(t, Node{"a", "127.0.0.1", port})
-	secrets := mustInvite(t, c, "a").Node
-	cert, err := tls.X509KeyPair([]byte(secrets.APICert), []byte(secrets.APIKey))
-	mustSucceed(t, err)
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
-	server.StartTLS()
-	defer server.Close()
+	c := newRunningCluster(t)
+	node, admin := c.node, c.admin
 	// The machine b has a certificate and join tokens, but is not a member yet.
-	issued, err := c.nodeSecrets(Node{"b", "127.0.0.1", port})
+	issued, err := c.nodeSecrets(Node{"b", "127.0.0.1", 8778})
 	mustSucceed(t, err)
 	c.Machines["b"] = Machine{PeerCerts: []string{issued.PeerCert}, Invited: time.Now()}
 	later := time.Now().Add(time.Hour)
-	node.Describe = []cluster.Member{{RaftID: "a@1", NodeID: "a", Peer: c.Nodes[0].Peer(), API: server.URL, Voter: true, Healthy: true, Leader: true}}
 	node.Tokens = []cluster.JoinToken{{ID: "b1", Node: "b", Expires: later}, {ID: "c1", Node: "c", Expires: later}, {ID: "b2", Node: "b", Expires: later}}
-	connect := func([]string) (*client.Client, error) { return c.AdminLogin().NewClient(client.WithToken("admin")) }
-	admin, err := connect(nil)
-	mustSucceed(t, err)
-	defer admin.Close()
 	for _, host := range []string{"a", "b"} {
 		_, err := admin.IssueAgentToken(t.Context(), host)
 		mustSucceed(t, err)
 	}
 
 	revoke := func(name string) (wasNode bool, err error) {
-		return c.Revoke(t.Context(), InviteRequest{Name: name, Connect: connect, Warn: func(string) {}})
+		return c.Revoke(t.Context(), InviteRequest{Name: name, Connect: c.connect, Warn: func(string) {}})
 	}
 	for name, want := range map[string]error{"a": ErrOnlyVoter, "misspelled": ErrUnknownMachine} {
 		if _, err := revoke(name); !errors.Is(err, want) {
