@@ -36,7 +36,10 @@ const (
 const maxReserveMiB = 1 << 30
 
 // NewServe returns the "serve" command.
-func NewServe() *cobra.Command {
+func NewServe() *cobra.Command { return newServe(runServer) }
+
+// newServe returns a "serve" command that passes its configuration to run.
+func newServe(run func(ctx context.Context, c server.Config, exitWhenRemoved bool) error) *cobra.Command {
 	var c server.Config
 	var p placementFlags
 	var a authFlags
@@ -161,7 +164,7 @@ func NewServe() *cobra.Command {
 			if checkOnly {
 				return checkServer(cmd, c)
 			}
-			return runServer(cmd.Context(), c, exitWhenRemoved)
+			return run(cmd.Context(), c, exitWhenRemoved)
 		},
 	}
 	f := cmd.Flags()

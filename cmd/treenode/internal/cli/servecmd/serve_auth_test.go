@@ -98,8 +98,8 @@ func TestEachAuthModeAcceptsOnlyItsCredentials(t *testing.T) {
 	for args, want := range map[string]string{
 		"": "",
 		"--auth tokens --auth-founding-file founding": "authenticated, stored users",
-		"--auth tokens" + tokens:                      "authenticated, accepts nova, stored users, reserves nova",
-		"--auth tokens" + tokens + certs:              "authenticated, accepts nova, accepts ops, stored users, reserves nova, reserves ops",
+		"--auth tokens" + tokens:                      "authenticated, accepts nova, stored users, reserves nova, follows the file",
+		"--auth tokens" + tokens + certs:              "authenticated, accepts nova, accepts ops, stored users, reserves nova, reserves ops, follows the file",
 		"--auth certificates" + certs:                 "authenticated, accepts ops",
 		"--auth certificates --rate-limit 1" + certs:  "authenticated, accepts ops, limited",
 	} {
@@ -125,6 +125,7 @@ func TestEachAuthModeAcceptsOnlyItsCredentials(t *testing.T) {
 			note("reserves "+name, c.StoredUsers != nil && c.StoredUsers.OtherUsers(name) != "")
 		}
 		note("limited", c.Limit != nil)
+		note("follows the file", c.TokensReloader != nil)
 		if got := strings.Join(got, ", "); got != want {
 			t.Errorf("%s: got %q, want %q", args, got, want)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"crypto/x509"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,9 +11,12 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/crypto/argon2"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster"
@@ -21,6 +25,7 @@ import (
 	"github.com/treenode/treenode/internal/usertoken"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/auth/clientcert"
+	"github.com/treenode/treenode/transport/auth/statictoken"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/policy"
 )
@@ -129,6 +134,55 @@ func TestChangedFilesTakeRightsAway(t *testing.T) {
 			if got := c.get(t, ops, "/v1/providers", ""); got != step.want {
 				t.Errorf("after %s: got status %d, want %d", step.name, got, step.want)
 			}
+		}
+	})
+}
+
+// A revocation in the token file takes effect within a second. The node also follows its key file and its webhook file.
+func TestNodeFollowsItsSecretFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		entry := func(user string) (token, line string) {
+			token = "tn_" + user + "_" + strings.Repeat("a", 26)
+			sum := base64.RawStdEncoding.EncodeToString(argon2.IDKey([]byte(token), make([]byte, 9), 1, 8, 1, 16))
+			return token, fmt.Sprintf("- {id: %s, hash: '$argon2id$v=19$m=8,t=1,p=1$AAAAAAAAAAAA$%s', user: %[1]s, project: p, roles: [admin]}\n", user, sum)
+		}
+		kept, keptLine := entry("nova")
+		revoked, revokedLine := entry("olga")
+		dir := t.TempDir()
+		tokenFile, keyFile := put(t, filepath.Join(dir, "tokens"), []byte(keptLine+revokedLine)), filepath.Join(dir, "keys")
+		writeKeys(t, keyFile, "k1")
+		tokens, err := statictoken.Open(tokenFile, nil, nil)
+		check(t, err)
+		c := simulateSecure(t, 1, func(c *Config) {
+			c.Auth, c.TokensReloader = tokens, tokens.Reloader()
+			c.EncryptionKeyFile = keyFile
+			c.WebhookFile, c.WebhookOptional = filepath.Join(dir, "webhook"), true
+		})
+		c.awaitReady(t)
+		sender := c.client(t)
+		wantStatus := func(token string, want int) {
+			t.Helper()
+			if got := c.get(t, sender, "/v1/providers", token); got != want {
+				t.Errorf("%s: got status %d, want %d", token, got, want)
+			}
+		}
+		wantStatus(revoked, http.StatusOK)
+		put(t, tokenFile, []byte(keptLine))
+		time.Sleep(time.Second)
+		synctest.Wait()
+		wantStatus(revoked, http.StatusUnauthorized)
+		wantStatus(kept, http.StatusOK)
+
+		writeKeys(t, keyFile, "k2") // lacks the key that the data needs
+		put(t, c.configs[0].WebhookFile, []byte("not an address"))
+		time.Sleep(2 * keyPollInterval)
+		synctest.Wait()
+		var rejected []string
+		for _, problem := range c.servers[0].files.problems() {
+			rejected = append(rejected, problem.Config)
+		}
+		if want := []string{"encryption-keys", "webhook"}; !slices.Equal(rejected, want) {
+			t.Errorf("got the rejected files %q, want %q", rejected, want)
 		}
 	})
 }
