@@ -77,8 +77,14 @@ func TestCert(t *testing.T) {
 	if _, err := certs.Client(filepath.Join(ops, "api-ca.crt"), filepath.Join(ops, "ops.crt"), filepath.Join(ops, "ops.key")); err != nil {
 		t.Error(err)
 	}
+	for path, issuer := range map[string]string{files.Cert: "peers", filepath.Join(n1, "api.crt"): "API", filepath.Join(ops, "ops.crt"): "API"} {
+		if shown := good("show", path); !strings.Contains(shown, "treenode "+issuer) {
+			t.Errorf("got\n%s\nwant the issuer \"treenode %s\"", shown, issuer)
+		}
+	}
 	// Twice, so that the list grows.
-	good("revoke", files.Cert, "--dir", dir)
+	good("node", "n2", "--dir", dir, "--host", "n2")
+	good("revoke", filepath.Join(dir, "n2", "peer.crt"), files.Cert, "--dir", dir)
 	good("node", "n1", "--dir", dir, "--host", "n1", "--out", filepath.Join(dir, "again"))
 	good("revoke", filepath.Join(dir, "again", "peer.crt"), "--dir", dir)
 	bad("", "revoke", filepath.Join(dir, "again", "api.crt"), "--dir", dir)
@@ -91,8 +97,8 @@ func TestCert(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &shown); err != nil {
 		t.Fatal(err)
 	}
-	if len(shown) != 3 || shown[0].Node != "n1" || shown[1].Kind != "key" || len(shown[2].Revoked) != 2 {
-		t.Errorf("got %+v, want the certificate of n1, a key, and a list of 2 revoked certificates", shown)
+	if len(shown) != 3 || shown[0].Node != "n1" || shown[1].Kind != "key" || len(shown[2].Revoked) != 3 {
+		t.Errorf("got %+v, want the certificate of n1, a key, and a list of 3 revoked certificates", shown)
 	}
 	table := good("show", files.Cert, files.Key)
 	for _, want := range []string{"treenode://peer/n1", "peer", "364 days", "key"} {

@@ -150,6 +150,32 @@ func TestUserAddCanBeRepeated(t *testing.T) {
 	}
 }
 
+// Otherwise the new token would have other rights than the command names.
+func TestUserAddIssuesNoTokenWithOtherRights(t *testing.T) {
+	u := newUserStore(t)
+	u.add("ann", "--project", "vision", "--roles", "user,reader")
+	for _, flags := range []string{"--project speech", "--system", "--roles user", "--roles user,admin"} {
+		u.do(cmdutil.ExitFailure, strings.Fields("user add ann --ci "+flags)...)
+	}
+	u.add("ann", "--ci", "--project", "vision", "--roles", "user,reader") // fails if one of the others has issued that token
+	u.add("watch", "--system", "--roles", "reader")
+	u.add("watch", "--system", "--ci")
+}
+
+// The token that an unfinished command has kept is only for its own user and its own name.
+func TestPendingTokenGoesToNobodyElse(t *testing.T) {
+	u := newUserStore(t)
+	pending := u.unknown(clienttest.LostAnswer, "user", "add", "ann")
+	for _, args := range [][]string{{"bob"}, {"ann", "--ci"}} {
+		if u.add(args...) == pending {
+			t.Errorf("%q: got the default token of ann, want a new one", args)
+		}
+	}
+	if got := u.add("ann"); got != pending {
+		t.Errorf("the repetition printed %q, want %q", got, pending)
+	}
+}
+
 func TestReplacingOnesOwnToken(t *testing.T) {
 	u := newUserStore(t)
 	stored, err := login.Load()
