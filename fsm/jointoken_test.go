@@ -51,6 +51,13 @@ func TestJoinTokens(t *testing.T) {
 	if by := use(8, "b", hash, "n4", "n4@x"); by != "" {
 		t.Errorf("one for n5 is used by %q", by)
 	}
+	b, _ := j.m.View().JoinToken("b")
+	for usedBy, want := range map[string]bool{"": true, "n5@y": true, "n5@z": false} {
+		b.UsedBy = usedBy
+		if got := b.Admits(hash, "n5", "n5@y", start+49); got != want {
+			t.Errorf("a token that %q has used: got Admits() = %t just before its end, want %t", usedBy, got, want)
+		}
+	}
 	if by := use(50, "b", hash, "n5", "n5@y"); by != "" {
 		t.Errorf("used at its end by %q", by)
 	}

@@ -3,7 +3,9 @@ package auth
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"testing/fstest"
 )
 
 // Only the owner may access a secret file, except that root's may be group-readable.
@@ -29,6 +31,22 @@ func TestReadPrivate(t *testing.T) {
 	}
 	if text, err := ReadPrivate(path, 0); err == nil {
 		t.Errorf("got %q from a file that is too large, want an error", text)
+	}
+}
+
+// The exception depends on the file's owner, whoever runs the test.
+func TestOnlyRootSharesASecretWithAGroup(t *testing.T) {
+	for _, owner := range []syscall.Stat_t{{Uid: 0, Gid: 0}, {Uid: 0, Gid: 990}, {Uid: 1, Gid: 0}, {Uid: 990, Gid: 990}} {
+		for shared := range os.FileMode(0o100) {
+			info, err := fstest.MapFS{"secret": {Mode: 0o600 | shared, Sys: &owner}}.Stat("secret")
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := shared == 0 || (shared == 0o040 && owner.Uid == 0)
+			if got := isPrivate(info); got != want {
+				t.Errorf("mode %04o, owner %d:%d: got private %t, want %t", info.Mode(), owner.Uid, owner.Gid, got, want)
+			}
+		}
 	}
 }
 

@@ -227,6 +227,24 @@ func TestUntrustedPeersRejected(t *testing.T) {
 	}
 }
 
+// Neither side accepts a trusted certificate from which it cannot tell the node.
+func TestCertificateMustNameANode(t *testing.T) {
+	noLeaks(t)
+	o := newTestCA(t)
+	named := listen(t, "c", o.configFor("n1"))
+	named.Serve(handlerFunc(echoCaller))
+	for name, ok := range map[string]bool{"": true, "n1": false} {
+		unable := listen(t, "c", o.configFor("n2"), func(c *Config) {
+			c.PeerName = func(*x509.Certificate) (string, bool) { return name, ok }
+		})
+		unable.Serve(handlerFunc(echoCaller))
+		_, err := named.Call(testContext(t), unable.Addr(), peer.VerbHello, nil)
+		wantCallError(t, err, false)
+		_, err = unable.Call(testContext(t), named.Addr(), peer.VerbHello, nil)
+		wantCallError(t, err, false)
+	}
+}
+
 func TestSilentClientOfTLSPort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := listenSimulated(t, newTestCA(t).configFor("n1"))
