@@ -168,7 +168,7 @@ func TestNodeFollowsItsSecretFiles(t *testing.T) {
 		}
 		wantStatus(revoked, http.StatusOK)
 		put(t, tokenFile, []byte(keptLine))
-		time.Sleep(time.Second)
+		time.Sleep(time.Second - time.Millisecond) // after a second, a request would read the file itself
 		synctest.Wait()
 		wantStatus(revoked, http.StatusUnauthorized)
 		wantStatus(kept, http.StatusOK)
