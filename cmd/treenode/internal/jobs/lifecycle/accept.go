@@ -66,6 +66,11 @@ func (r *runner) accept(ctx context.Context) (State, error) {
 	if len(busy)+len(r.rejected) > 0 {
 		return "", r.decline(busy)
 	}
+	if r.offered.Recorded && r.callerGone != nil {
+		// An attached job has no record yet, so a record with its ID is somebody else's. The job then runs without one.
+		_, err := CheckRecord(ctx, r.client, r.record.spec)
+		r.offered.Recorded = !errors.Is(err, ErrIDTaken)
+	}
 	if r.hasLostCaller() { // the caller may only have lost the connection, and then tries again
 		return "", errCallerGone
 	}

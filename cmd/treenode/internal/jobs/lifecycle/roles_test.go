@@ -108,7 +108,7 @@ func (b *box) dispatchAs(r role, o DispatchOptions) *testJob {
 		return b.dispatch(o)
 	}
 	return b.call(func(ctx context.Context, c *client.Client, _ Machine, events Events) (process.Result, error) {
-		return process.Result{}, DispatchAttached(ctx, c, AttachedOptions{Description: o.Description, Fleet: o.Fleet, Recorded: o.Recorded}, events)
+		return process.Result{}, DispatchAttached(ctx, c, AttachedOptions{Description: o.Description, Fleet: o.Fleet, Deliver: o.Deliver, Recorded: o.Recorded}, events)
 	})
 }
 
@@ -225,6 +225,40 @@ func TestCommandDoesNotStartIfItsClaimEndsDuringTheCheck(t *testing.T) {
 			m.wantLocked(false)
 		})
 	}
+}
+
+// The queue shows a job's ID to everybody, and any user may add a record with an ID that has none.
+func TestJobInTheForegroundIgnoresRecordOfAnotherUser(t *testing.T) {
+	foreign := wire.JobSpec{ID: trialID, Project: "speech", User: "bob"}
+	for name, op := range map[string]wire.Op{
+		"waiting": {SubmitJob: &foreign},
+		"ended":   {EndJob: &wire.EndJob{Job: foreign, State: wire.JobCanceled}},
+	} {
+		simulateRoles(t, name, []role{runningHere, dispatchingAttached}, func(t *testing.T, m *trial) {
+			m.must(m.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{op}}))
+			j := m.launch().awaitState(Running)
+			_, err := m.admin.CancelJobsWith(t.Context(), wire.CancelRequest{JobSelection: wire.JobSelection{User: "bob"}})
+			m.must(wire.Result{}, err)
+			time.Sleep(trialLease)
+			j.exitWith(3)
+			j.wantEnd(3)
+			m.wantClaims(0)
+		})
+	}
+}
+
+func TestDeliveryOfAttachedJobIgnoresRecordOfAnotherUser(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		s := &testSubmission{box: b, offers: make(chan OfferedJob, 1), replies: make(chan error, 1)}
+		o := dispatchOptions(trialID, s)
+		end := time.Now().Add(3 * deliveryCheckInterval)
+		o.Recorded, o.Deliver = true, func(ctx context.Context, _ client.ClaimDetails) { Pause(ctx, time.Until(end)) }
+		s.waiter = b.dispatchAs(dispatchingAttached, o).awaitState(Offering)
+		foreign := wire.EndJob{Job: wire.JobSpec{ID: trialID, Project: "speech", User: "bob"}, State: wire.JobCanceled}
+		time.Sleep(time.Second) // the record is then the newer of the two jobs with the ID
+		b.must(b.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{EndJob: &foreign}}}))
+		s.waiter.await("an offer", func() bool { return len(s.offers) > 0 })
+	})
 }
 
 func TestJobIsStoppedAndKeepsItsLocksUntilItHasExited(t *testing.T) {
