@@ -427,8 +427,17 @@ func (t *tables) checkJobRights(c *Caller, op Op) *Error {
 	return nil
 }
 
-// ReachesJob reports whether the caller's rights extend to a job, so that they may cancel it.
-func (s *State) ReachesJob(c *Caller, j *Job) bool { return s.reachesJob(c, j) }
+// ReachesJob reports whether the caller's rights extend to a job, so that they may cancel it. An operator's job can
+// start with a record that another user has added under its ID, so the rights must extend to that job's claim too.
+func (s *State) ReachesJob(c *Caller, j *Job) bool {
+	project, user := j.Project, j.User
+	if claim, exists := s.FindConsumer(j.Consumer); exists {
+		project, user = claim.Project(), claim.User()
+	} else if r, expired := s.ExpiredClaim(j.Consumer); expired {
+		project, user = r.Project, r.User
+	}
+	return s.reachesJob(c, j) && (user == j.User || s.reaches(c, project, user, j.Started))
+}
 
 func (t *tables) reachesJob(c *Caller, j *Job) bool {
 	return t.reaches(c, j.Project, j.User, cmp.Or(j.Started, j.Submitted))

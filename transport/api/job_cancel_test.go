@@ -207,6 +207,34 @@ func TestCancellationSparesJobOfOthersThatStartsMeanwhile(t *testing.T) {
 	l.wantJobs("olga", "", "1 running")
 }
 
+// Any user may add a record with the ID of a job that has none.
+func TestRecordDoesNotStandForJobOfAnotherUser(t *testing.T) {
+	l := newJobLab(t)
+	for n := tree.JobID(1); n <= 3; n++ {
+		l.want(200, "cy", "POST /v1/jobs", fmt.Sprintf(`{"id": %q}`, n))
+	}
+	l.enqueue(1)
+	l.start(2, "", "other") // the store lets an operator's job start with any record
+	l.start(3, "", "other")
+	l.expire(submittedClaim(3))
+
+	l.want(200, "cy", "POST /v1/jobs/cancel", `{"jobs": ["00000002"]}`)
+	if by := l.View().Tree.CanceledBy(submittedClaim(2)); by != "" {
+		t.Errorf("got ann's running job canceled by %q, want it to go on", by)
+	}
+	cy := &tree.Caller{User: "cy", Project: "vision", Action: tree.WriteOwnClaims}
+	for n, want := range map[tree.JobID]bool{1: true, 2: false, 3: false} {
+		j, _ := l.View().Tree.Job(n)
+		if got := l.View().Tree.ReachesJob(cy, j); got != want {
+			t.Errorf("cy may cancel job %d: got %t, want %t", n, got, want)
+		}
+	}
+	l.want(200, "olga", "POST /v1/jobs/cancel", `{"user": "cy", "states": ["waiting"]}`)
+	if len(l.queue) != 1 {
+		t.Errorf("got the queue %+v after the cancellation of cy's jobs, want ann's job in it", l.queue)
+	}
+}
+
 func TestAdministratorWhoIsDemotedDuringUploadCancelsNoJobOfOthers(t *testing.T) {
 	l := newJobLab(t)
 	l.start(1, "", "other")

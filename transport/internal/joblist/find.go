@@ -195,10 +195,10 @@ func (src *Source) CountUnqueued(owner cluster.Owner) (n int64) {
 
 // each visits every job. The entry is valid only during the call.
 func (src *Source) each(visit func(*Entry)) {
-	queued := make(map[tree.JobID]*cluster.QueueItem, len(src.Queue))
+	queued := make(map[*tree.Job]*cluster.QueueItem, len(src.Queue))
 	for i := range src.Queue {
-		if id, ok := tree.ParseJobID(src.Queue[i].ID); ok {
-			queued[id] = &src.Queue[i]
+		if j := src.recordOf(&src.Queue[i]); j != nil {
+			queued[j] = &src.Queue[i]
 		}
 	}
 	alive := src.mayBeAlive()
@@ -206,7 +206,7 @@ func (src *Source) each(visit func(*Entry)) {
 	for j := range src.State.Jobs() {
 		*e = Entry{Job: j, State: j.State, Recorded: true}
 		if j.State == tree.JobWaiting {
-			e.Queued = queued[j.ID]
+			e.Queued = queued[j]
 		}
 		if j.State == tree.JobRunning {
 			src.setRunning(e, alive)
