@@ -261,12 +261,15 @@ func TestBodyTooLarge(t *testing.T) {
 
 func TestDryRunIsRefused(t *testing.T) {
 	node := storetest.New()
-	r, body := send(t, "POST", serve(t, node, Config{})+"/resource_providers?dry_run=true", "1.20", `{"name":"a"}`)
-	wantStatus(t, 400, r, body)
+	url := serve(t, node, Config{}) + "/resource_providers?"
+	for _, query := range []string{"dry_run=true", "a=b;dry_run=true"} {
+		r, body := send(t, "POST", url+query, "1.20", `{"name":"a"}`)
+		wantStatus(t, 400, r, body)
+	}
 	if n := node.View().Tree.NumProviders(); n != 0 {
 		t.Errorf("got %d providers, want none", n)
 	}
-	r, body = send(t, "POST", serve(t, node, Config{})+"/resource_providers?dry_run=false", "1.20", `{"name":"a"}`)
+	r, body := send(t, "POST", url+"dry_run=false", "1.20", `{"name":"a"}`)
 	wantStatus(t, 200, r, body)
 }
 
