@@ -46,7 +46,7 @@ func TestRemovalLocksOutFirstAndWaitsForJobs(t *testing.T) {
 	}
 	wantClaims := func(when string, want ...string) {
 		t.Helper()
-		page, err := admin.ConsumersPage(ctx, 10, "")
+		page, err := admin.ConsumersOfPage(ctx, client.ConsumerFilter{}, 10, "")
 		var got []string
 		for _, c := range page.Consumers {
 			got = append(got, c.UUID)

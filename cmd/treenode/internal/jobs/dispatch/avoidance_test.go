@@ -124,14 +124,14 @@ func TestJobAvoidsAMachineLongerAfterEachFailedOffer(t *testing.T) {
 			p.declined = &lifecycle.Declined{Devices: make([]lifecycle.DeclinedDevice, 1)}
 			_ = l.offer(t.Context(), f, machine)
 			wantAvoided(t, f, "after a busy GPU")
-			for i, seconds := range []time.Duration{5, 10, 20, 40, 60, 60} {
+			for i, seconds := range []int{5, 10, 20, 40, 60, 60} {
 				p.declined, p.err = &lifecycle.Declined{Reason: "no log"}, nil
 				if i%2 == 1 {
 					p.declined, p.err = nil, io.ErrUnexpectedEOF
 				}
 				_ = l.offer(t.Context(), f, machine)
 				wantAvoided(t, other, "another job")
-				time.Sleep(seconds*time.Second - time.Nanosecond)
+				time.Sleep(time.Duration(seconds)*time.Second - time.Nanosecond)
 				wantAvoided(t, f, "just before the end of the delay", uuid)
 				time.Sleep(time.Nanosecond)
 				wantAvoided(t, f, "after the delay")
