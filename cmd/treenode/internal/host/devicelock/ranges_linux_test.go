@@ -73,3 +73,35 @@ func TestClaimedLocks(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+// A claim's cell may lie below, between or above those of the others.
+func TestAmountsOnBothSidesOfAClaimAreCounted(t *testing.T) {
+	t.Parallel()
+	amounts := map[string]int64{"ann": 1, "bob": 2, "eva": 4, "max": 8}
+	for _, class := range pooledClasses {
+		for last, amount := range amounts {
+			d := newDir(t)
+			for claim, other := range amounts {
+				if claim != last {
+					wantLocked(t, d, Device{Provider: hostUUID, Claim: claim, Class: class, Amount: other, Capacity: 15}, true)
+				}
+			}
+			wantLocked(t, d, Device{Provider: hostUUID, Claim: last, Class: class, Amount: amount + 1, Capacity: 15}, false)
+			wantLocked(t, d, Device{Provider: hostUUID, Claim: last, Class: class, Amount: amount, Capacity: 15}, true)
+		}
+	}
+}
+
+// The capacity may have been lowered after the claim was made.
+func TestAmountAboveTheCapacityIsLockedOnlyAlone(t *testing.T) {
+	t.Parallel()
+	d := newDir(t)
+	cpus := func(claim string, amount int64) Device {
+		return Device{Provider: hostUUID, Claim: claim, Class: "VCPU", Amount: amount, Capacity: 4}
+	}
+	small := wantLocked(t, d, cpus("small", 1), true)
+	wantLocked(t, d, cpus("large", 5), false)
+	small.Unlock()
+	wantLocked(t, d, cpus("large", 5), true)
+	wantLocked(t, d, cpus("small", 1), false)
+}
