@@ -1,7 +1,12 @@
 package setup
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
+	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -109,5 +114,48 @@ func TestRevokeLocksOutOnlyItsMachine(t *testing.T) {
 	}
 	if users, err := admin.Users(t.Context()); err != nil || len(users) != 1 || users[0].Name != "agent:a" {
 		t.Errorf("got the users %+v and the error %v, want only agent:a", users, err)
+	}
+}
+
+// Copies of the CA directory may have revoked any sets of certificates, and their invitations may arrive in any order.
+func TestMergedListsRevokeWhatAnyOfThemDid(t *testing.T) {
+	const serials = 3
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	issuer := &x509.Certificate{KeyUsage: x509.KeyUsageCRLSign, SubjectKeyId: []byte{1}}
+	lists := make([]string, 1<<serials) // list N revokes the serial numbers that are the bits of N
+	for set := 1; set < len(lists); set++ {
+		list := &x509.RevocationList{Number: big.NewInt(1)}
+		for serial := 1; serial <= set; serial <<= 1 {
+			if set&serial != 0 {
+				entry := x509.RevocationListEntry{SerialNumber: big.NewInt(int64(serial)), RevocationTime: time.Now()}
+				list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, entry)
+			}
+		}
+		der, err := x509.CreateRevocationList(rand.Reader, list, issuer, key)
+		mustSucceed(t, err)
+		lists[set] = string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
+	}
+	revokedBy := func(text string) (set int) {
+		for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+			list, err := x509.ParseRevocationList(block.Bytes)
+			mustSucceed(t, err)
+			for _, e := range list.RevokedCertificateEntries {
+				set |= int(e.SerialNumber.Int64())
+			}
+		}
+		return set
+	}
+	for first := range lists {
+		for second := range lists {
+			installed := mergeCRLs(lists[second], lists[first])
+			if again := mergeCRLs(lists[second], installed); again != installed {
+				t.Errorf("the lists %03b and %03b: got %d bytes after a repeated invitation, want the same %d", first, second, len(again), len(installed))
+			}
+			for third := range lists {
+				if got, want := revokedBy(mergeCRLs(lists[third], installed)), first|second|third; got != want {
+					t.Fatalf("the lists %03b, %03b and %03b: got the revoked set %03b, want %03b", first, second, third, got, want)
+				}
+			}
+		}
 	}
 }
