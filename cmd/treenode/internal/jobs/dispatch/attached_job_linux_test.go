@@ -30,12 +30,16 @@ func TestMain(m *testing.M) {
 }
 
 // fakeRun stands in for "treenode run --submitted". It declines the command "decline". Otherwise it copies its input to
-// its output, until the input ends or the caller has gone.
+// its output, until the input ends or the caller has gone. The command "print" first writes a line to each output stream.
 func fakeRun() int {
 	start, respond, err := ReceiveStart()
 	if err != nil || string(start.Args[0]) == "decline" {
 		respond(&lifecycle.Declined{Reason: "as ordered"})
 		return 0
+	}
+	if string(start.Args[0]) == "print" {
+		_, _ = os.Stdout.WriteString("output\n")
+		_, _ = os.Stderr.WriteString("error\n")
 	}
 	respond(nil)
 	inputEnded := make(chan struct{})

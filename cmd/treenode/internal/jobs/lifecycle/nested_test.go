@@ -180,3 +180,46 @@ func withOneExplanation(t *testing.T, test func(*testing.T, *box)) {
 		})
 	}
 }
+
+// The enclosing job, the nested job and another claim need two CPUs each. The wait becomes hopeless below four.
+func TestNestedJobFailsOnceItsWaitBecomesHopeless(t *testing.T) {
+	for name, allow := range map[string]func(b *box, cpus int64){
+		"limit": func(b *box, cpus int64) { b.must(b.admin.SetLimit(b.t.Context(), "vision", "VCPU", cpus)) },
+		"room": func(b *box, cpus int64) {
+			b.must(b.admin.SetInventories(b.t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: cpus}}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, b *box) {
+				b.noLocks = true
+				b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
+				b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 8}}))
+				allow(b, 4)
+				start := func(name string, outer ...string) *testJob {
+					return b.start(func(s *runArgs) {
+						s.Outer, s.Request.Name, s.Request.Project = outer, name, "vision"
+						s.Request.Question = wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 2}}}, InOne: "machine"}
+					})
+				}
+				start("outer").awaitState(Running)
+				start("other").awaitState(Running)
+				inner := start("inner", b.consumer("outer")).awaitState(Waiting)
+				time.Sleep(time.Second)
+				select {
+				case <-inner.done:
+					t.Fatalf("with four CPUs, the job has ended with %v, want it to wait", inner.err)
+				default:
+				}
+				allow(b, 3)
+				select {
+				case <-inner.done:
+					if !errors.Is(inner.err, ErrNestedWait) {
+						t.Errorf("with three CPUs, got %v, want %v", inner.err, ErrNestedWait)
+					}
+				case <-time.After(optionalTimeout):
+					t.Errorf("with three CPUs, the job still waits, want %v", ErrNestedWait)
+				}
+			})
+		})
+	}
+}
