@@ -1,10 +1,14 @@
 package waiter
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
@@ -127,4 +131,68 @@ func TestTakenIDIsRejectedAnywhereInASweep(t *testing.T) {
 			s.wantWaitingRecords(idOf(3))
 		})
 	}
+}
+
+// interceptClaims shows each search for a claim to allow, and forbids it if allow returns false.
+func (s *site) interceptClaims(allow func(claim *wire.FindClaim, dryRun bool) bool) {
+	s.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		var claim wire.ClaimRequest
+		if r.URL.Path == "/v1/claims" {
+			body, err := io.ReadAll(r.Body)
+			s.must(errors.Join(err, json.Unmarshal(body, &claim)))
+			r.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		if claim.Find != nil && !allow(claim.Find, r.URL.Query().Has(wire.ParamDryRun)) {
+			clienttest.Refuse(wire.CodeForbidden)(store, w, r)
+			return
+		}
+		store.ServeHTTP(w, r)
+	})
+}
+
+func TestSweepIsRejectedIfTheQueueWouldRejectAnyJob(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.interceptClaims(func(claim *wire.FindClaim, _ bool) bool { return claim.Project != "closed" })
+		_, err := s.machine.SetUserLimit(s.t.Context(), "ann", wire.DurationClass, 60)
+		s.must(err)
+		newSweep := func() *Submission {
+			return s.newSubmission(1, 3, func(o *Order) {
+				o.Request.User, o.Request.Project = "ann", "lab"
+				o.Job.For = time.Minute
+			})
+		}
+		for i := range 3 {
+			forbidden := newSweep()
+			forbidden.Orders[i].Request.Project = "closed"
+			if err := s.send(forbidden, nil); err == nil {
+				s.t.Errorf("job %d is forbidden: got no error, want one", i+1)
+			}
+			tooLong := newSweep()
+			tooLong.Orders[i].Job.For += time.Second
+			if err := s.send(tooLong, nil); err == nil {
+				s.t.Errorf("job %d is too long: got no error, want one", i+1)
+			}
+		}
+		s.wantStates()
+		s.must(s.send(newSweep(), nil))
+		s.wantAllOrNone(3, nil)
+	})
+}
+
+// The machine has eight CPUs. That a similar job was accepted a moment ago says nothing about what is free now.
+func TestJobThatDoesNotWaitIsAcceptedOnlyIfItFitsNow(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.keepsRunning = true
+		submit := func(n int, cpus int64, wait time.Duration) error {
+			return s.send(s.newSubmission(n, n, func(o *Order) { o.Request.Question.Groups[0].Resources["VCPU"], o.Wait = cpus, wait }), nil)
+		}
+		s.must(submit(1, 3, -1))
+		s.must(submit(2, 3, 0))
+		if err := submit(3, 3, 0); err == nil {
+			s.t.Error("got no error for three CPUs while two are free, want one")
+		}
+		s.must(submit(4, 2, 0))
+		s.wantStarted("in the end", 1, 2, 4)
+		s.wantStates(wire.JobRunning, wire.JobRunning, wire.JobRunning)
+	})
 }

@@ -342,3 +342,76 @@ func TestRejectedTokenEndsOnlyJobsWhoseTokenIsFixed(t *testing.T) {
 		expectFiles(s.t, Dir(s.dir).path(unreportedDir))
 	})
 }
+
+// A job must never start without its variables. A home that is away for a while costs no job.
+func TestJobWaitsForItsFilesUnlessTheyAreLost(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.crowded = true
+		for i, setting := range []string{"LOST=1", "KEPT=1"} {
+			submission := s.newSubmission(i+1, i+1, nil)
+			submission.Env = [][]byte{[]byte(setting)}
+			s.must(s.send(submission, nil))
+		}
+		path := Dir(s.dir).path(idOf(2) + orderSuffix)
+		s.locked(func() {
+			s.must(os.Remove(Dir(s.dir).path(filesDir, digest([]byte("LOST=1\x00")))))
+			s.must(os.Rename(path, path+".away"))
+		})
+		s.makeRoom()
+		time.Sleep(settleTime)
+		s.must(os.Rename(path+".away", path))
+		time.Sleep(settleTime)
+		s.locked(func() { s.wantStarts("job 00000002") })
+		s.wantStates(wire.JobCanceled, wire.JobDone)
+	})
+}
+
+// What is free goes to the first request that arrives. The order of the IDs says nothing about the order of submission.
+func TestSweepEntersTheQueueInItsOrder(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		inSite(t, func(s *site) {
+			s.crowded = restarts
+			var got []string
+			s.interceptClaims(func(claim *wire.FindClaim, dryRun bool) bool {
+				if !dryRun {
+					got = append(got, claim.Project)
+				}
+				return true
+			})
+			submission := s.newSubmission(1, 5, func(o *Order) { o.Request.Project = "of-" + o.Job.ID })
+			slices.Reverse(submission.Orders)
+			s.must(s.send(submission, nil))
+			if restarts {
+				s.kill((*site).cutPower)
+				s.crowded = false
+			}
+			s.settle()
+			var want []string
+			for _, o := range submission.Orders {
+				want = append(want, o.Request.Project)
+			}
+			if !slices.Equal(got, want) {
+				s.t.Errorf("with a restart: %t: got the claims %q, want %q", restarts, got, want)
+			}
+		})
+	}
+}
+
+// --max-running releases the first jobs of the list. With few jobs, a map could give them in order by chance.
+func TestDeferredJobsAreOfferedForReleaseOldestFirst(t *testing.T) {
+	s := newServer(Dir(t.TempDir()), System{Disk: OSDisk{}})
+	var want []string
+	for n := 40; n > 0; n-- {
+		e := &entry{id: idOf(n), account: "ann", deferred: true, maxRunning: 1, submitted: time.Unix(int64(100-n), 0)}
+		s.jobs[e.id] = e
+		want = append(want, e.id)
+	}
+	accounts, _ := s.gatedJobs(nil)
+	var got []string
+	for _, j := range accounts["ann"] {
+		got = append(got, j.ID)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the jobs %q, want %q", got, want)
+	}
+}
