@@ -478,3 +478,40 @@ func TestDeniedWriteIsAuditedWithoutLeader(t *testing.T) {
 		t.Errorf("audited outcomes: got %q, want %q", got, want)
 	}
 }
+
+// A write has the rights that its user has once the body has arrived, whether they are fewer or more than before.
+func TestRoleChangesDuringUploadOfAWrite(t *testing.T) {
+	type outcome struct {
+		status        int
+		first, second string // the owners of the claims
+	}
+	for _, change := range []tree.UpdateUser{
+		{Name: "max", Roles: []string{"user"}}, {Name: "max", Roles: []string{"member"}}, {Name: "ann", Roles: []string{"admin"}},
+	} {
+		for _, body := range []string{
+			txnOf(releaseOp(1)),
+			txnOf(claimOp(2, "other", oneCPU)),
+			txnOf(claimOp(2, "other", oneCPU), holdOp(2, leased)),
+			txnOf(`{"remove_provider": {"provider": "box_gpu1"}}`),
+		} {
+			write := func(duringUpload bool) outcome {
+				l := newStoredLab(t)
+				l.txn(200, "bob", claimOp(1, "other", oneCPU), holdOp(1, leased))
+				upload := &onRead{Reader: strings.NewReader(body)}
+				if duringUpload {
+					upload.f = func() { l.apply(change) }
+				} else {
+					l.apply(change)
+				}
+				r := httptest.NewRequestWithContext(t.Context(), "POST", "/v1/txn", upload)
+				r.Header = http.Header{auth.TokenHeader: {change.Name}, "Content-Type": {"application/json"}}
+				w := httptest.NewRecorder()
+				l.s.ServeHTTP(w, r)
+				return outcome{w.Code, l.owner(1), l.owner(2)}
+			}
+			if got, want := write(true), write(false); got != want {
+				t.Errorf("%s becomes %s during %s: got %+v, want %+v as after an earlier change", change.Name, change.Roles, body, got, want)
+			}
+		}
+	}
+}
