@@ -1,7 +1,9 @@
 package devicelock
 
 import (
+	"bufio"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -26,7 +28,14 @@ type Owner struct {
 // omits a lock that only orphans have inherited, and processes that are hidden from this one. It does
 // not touch the locks.
 func (d Dir) Owners() []Owner {
-	locks, _ := os.ReadFile("/proc/locks") // only Linux has it
+	file, err := os.Open("/proc/locks")
+	if err != nil {
+		return nil // only Linux has it
+	}
+	defer file.Close() //nolint:errcheck // it was only read
+	// If any process drops a lock between two reads, the kernel may skip another lock. So each read asks for all that the
+	// kernel will return at once, which is a page. os.ReadFile would begin with 512 bytes.
+	locks, _ := io.ReadAll(bufio.NewReaderSize(file, os.Getpagesize())) // a partial list is still of use
 	return d.ownersIn(string(locks))
 }
 
