@@ -144,6 +144,8 @@ func TestHoldAsksAllNodesWhyItsNewClaimEnded(t *testing.T) {
 	} {
 		holding(t, func(t *testing.T, r *renewing, admin *client.Client) {
 			r.joinInMemory()
+			c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}), longBackoff)
+			learnClock(t, c)
 			for i, search := range test.searches {
 				r.nodes[i].Always(onLossSearch(search))
 			}
@@ -158,7 +160,6 @@ func TestHoldAsksAllNodesWhyItsNewClaimEnded(t *testing.T) {
 			})
 			f := gpus(1)
 			f.Consumers = []string{taskUUID}
-			c := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: r.fakeCluster}), longBackoff)
 			h, err := c.Hold(t.Context(), f, client.HoldOptions{Lease: 5 * time.Second, Wait: time.Second})
 			if err == nil {
 				h.Abandon()

@@ -215,6 +215,13 @@ func requestIDOfNow() string {
 	return fmt.Sprintf("%08x-%04x-7000-8000-000000000001", now>>16, now&0xffff)
 }
 
+// learnClock makes a write with a new client. After a test in real time, the store rejects a client's first request ID,
+// which must not use up a fault.
+func learnClock(t *testing.T, c *client.Client) {
+	t.Helper()
+	must(c.CreateTrait(t.Context(), "CUSTOM_FIRST_WRITE"))(t)
+}
+
 // An earlier call has made the claim at an unknown time, so its lease may be over.
 func TestRepeatedHoldRenewsBeforeItReturns(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
@@ -407,11 +414,13 @@ func TestTakeoverAfterFaults(t *testing.T) {
 func TestTakeoverOfAClaimThatIsReleasedAtOnce(t *testing.T) {
 	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
 		offer, _ := holdTask(t, c, client.HoldOptions{}).Offer()
+		machine := r.connect(t)
+		learnClock(t, machine)
 		r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
 			store.ServeHTTP(w, q)
 			must(c.Release(t.Context(), taskUUID))(t)
 		})
-		h := must(r.connect(t).TakeOver(t.Context(), offer, wire.FindClaim{}, client.HoldOptions{}))(t)
+		h := must(machine.TakeOver(t.Context(), offer, wire.FindClaim{}, client.HoldOptions{}))(t)
 		defer h.Abandon()
 		if !isLost(h) || h.Err() == nil {
 			t.Errorf("got lost: %t and the error %v, want a hold that is lost already", isLost(h), h.Err())
