@@ -1,9 +1,13 @@
 package login
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -79,6 +83,35 @@ func TestParseRejectsTruncationAndChanges(t *testing.T) {
 	} {
 		if _, err := Parse(text); !errors.Is(err, want) {
 			t.Errorf("%.20q: got %v, want %v", text, err, want)
+		}
+	}
+}
+
+// During a rotation, a login has several CAs.
+func TestLoginTrustsExactlyItsCAs(t *testing.T) {
+	l := Login{Endpoints: []string{"127.0.0.1:1"}, User: "ann", Token: testToken}
+	want := x509.NewCertPool()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	for serial := range int64(3) {
+		template := &x509.Certificate{SerialNumber: big.NewInt(serial + 1), IsCA: true, BasicConstraintsValid: true}
+		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.CA += string(pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: der}))
+	}
+	want.AppendCertsFromPEM([]byte(l.CA))
+	parsed, err := Parse(mustLine(t, l))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, l := range map[string]Login{"the login": l, "its parsed line": parsed} {
+		config, err := l.TLSConfig()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !config.RootCAs.Equal(want) {
+			t.Errorf("%s trusts other CAs, want exactly its three", name)
 		}
 	}
 }

@@ -65,6 +65,7 @@ func TestFollowConsumers(t *testing.T) {
 		{func() { result(c.Claim(ctx, claimOf(1, "shop", 5))) }, map[string]string{consumerOf(1): "web5 shop5"}},
 		{func() { result(c.DeleteConsumer(ctx, consumerOf(2))) }, map[string]string{consumerOf(2): "web2 -"}},
 		{func() { result(c.Claim(ctx, claimOf(3, "web", 3))) }, map[string]string{consumerOf(3): "- web3"}},
+		{func() { result(c.Claim(ctx, claimOf(2, "shop", 4))) }, map[string]string{consumerOf(2): "- shop4"}},
 	}
 	for change, err := range c.FollowConsumers(ctx) {
 		if err != nil {

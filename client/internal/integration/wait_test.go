@@ -2,9 +2,11 @@ package integration
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/transport/wire"
@@ -61,4 +63,25 @@ func waitRepeatsHiddenRequest(t *testing.T) {
 			t.Errorf("job %d after the second loss: got the request ID %s, want the new one, %s", i, again[0], sent[1])
 		}
 	}
+}
+
+// A request with neither a wait nor a ticket does not join the queue.
+func TestEveryAttemptOfAWaitJoinsTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, c := startInMemory(t, 1, client.WithTimeout(10*time.Millisecond))
+		var last wire.FindClaim
+		cluster.nodes[0].failAlways(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/claims" {
+				last = wire.FindClaim{}
+				if err := json.NewDecoder(r.Body).Decode(&wire.ClaimRequest{Find: &last}); err != nil || last.WaitSeconds == 0 && last.Ticket == "" {
+					t.Errorf("got the claim %+v and the error %v, want a wait or a ticket", last, err)
+				}
+			}
+			says(wire.CodeNotReady)(store, w, r)
+		})
+		_, err := c.ClaimInTurn(t.Context(), gpus(1), 1500*time.Millisecond, nil)
+		if err == nil || last.WaitSeconds != 0 {
+			t.Errorf("got %v after an attempt that waits %d s, want an error after one that does not wait", err, last.WaitSeconds)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -112,6 +113,48 @@ func TestWatchOutlivesNames(t *testing.T) {
 			holds(last.Index)
 		})
 	}
+}
+
+func TestWatchFollowsConsumerThatLosesItsName(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		from := t.txn(claimOn(job1, "p", "a"), claimOn(job2, "p", "a"), nameConsumer(job1, "train"))
+		t.txn(claimOn(job1, "p", "b"))
+		options := client.WatchOptions{After: strconv.FormatUint(from, 10), Consumer: "train"}
+		var want uint64
+		for e, err := range t.reader.Watch(within(t, time.Minute), options) {
+			ok(t, err)
+			if e.Change == nil {
+				continue
+			}
+			if want == 0 {
+				t.txn(nameConsumer(job1, "old"), nameConsumer(job2, "train"))
+				t.reconnect(nil)
+				synctest.Wait() // the watch must reconnect to see the next change
+				want = t.txn(claimOn(job1, "p", "a"))
+			}
+			if e.Change.Index == want {
+				return
+			}
+		}
+		t.Errorf("the watch ended, want the change %d", want)
+	})
+}
+
+func nameConsumer(consumer, name string) wire.Op {
+	return wire.Op{NameConsumer: &wire.NameConsumer{Consumer: consumer, Name: name}}
+}
+
+func TestMirrorFindsSwappedNames(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		t.txn(claimOn(job1, "p", "a"), claimOn(job2, "p", "a"), nameConsumer(job1, "x"), nameConsumer(job2, "y"))
+		m := t.start(t.Context(), client.MirrorOptions{Consumers: true})
+		t.wait(m, t.txn(nameConsumer(job1, "z"), nameConsumer(job2, "x"), nameConsumer(job1, "y")))
+		for name, want := range map[string]string{"x": job2, "y": job1, "z": ""} {
+			if got, _ := m.Consumer(name); got.UUID != want {
+				t.Errorf("got the consumer %q for the name %s, want %q", got.UUID, name, want)
+			}
+		}
+	})
 }
 
 // Wait returns the error that ended Run.

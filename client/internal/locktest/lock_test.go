@@ -84,6 +84,9 @@ func TestGuardStopsEveryWrite(t *testing.T) {
 			"EditTree": func(guard ...client.Precondition) (client.Result, error) {
 				return c.EditTree(ctx, "a", edit, client.IgnoreClaims(), client.Require(guard...))
 			},
+			"EditTree with later options": func(guard ...client.Precondition) (client.Result, error) {
+				return c.EditTree(ctx, "a", edit, client.Require(guard...), client.Require(), client.CreateMissing(), client.IgnoreClaims())
+			},
 			"Commit": func(guard ...client.Precondition) (client.Result, error) {
 				tree, err := c.LoadTree(ctx, "a")
 				wantError(t, err, nil)
@@ -105,9 +108,26 @@ func TestGuardStopsEveryWrite(t *testing.T) {
 			wantError(t, err, lock.ErrLost)
 			wantError(t, err, client.ErrConflict)
 		}
-		if edits != 4 {
-			t.Errorf("got %d edits, want 4: EditTree must not retry", edits)
+		if edits != 6 {
+			t.Errorf("got %d edits, want 6: EditTree must not retry", edits)
 		}
+	})
+}
+
+func TestCallersRequestIDIsLeftForWork(t *testing.T) {
+	withStore(t, func(t *testing.T, _ *clienttest.Store, c *client.Client) {
+		id, err := client.NewRequestID()
+		wantError(t, err, nil)
+		ctx := client.WithRequestID(t.Context(), id)
+		wantError(t, lock.Create(ctx, c, "b"), nil)
+		write := func(ctx context.Context, _ lock.Term) error {
+			_, err := c.CreateProvider(ctx, client.CreateProvider{Name: "once", UUID: "0190b3a4-0000-7000-8000-000000000001"})
+			return err
+		}
+		wantError(t, lock.Do(ctx, c, "b", lock.Options{}, write), nil)
+		_, err = lock.Leader(t.Context(), c, "b")
+		wantError(t, err, lock.ErrFree)
+		wantError(t, lock.Campaign(ctx, c, "b", lock.Options{}, write), nil) // the write is a repetition
 	})
 }
 

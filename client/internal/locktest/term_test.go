@@ -28,6 +28,9 @@ func TestTermEndsWhenClientFollowsRestore(t *testing.T) {
 		err := lock.Do(t.Context(), c, "a", lock.Options{}, func(ctx context.Context, term lock.Term) error {
 			wantError(t, store.EndHolds(), nil) // the backup lacks the claim
 			c.FollowRestore()
+			if got := c.Index(); got != 0 {
+				t.Errorf("got the log index %d after the restore, want that of the old cluster forgotten", got)
+			}
 			wantEnd(ctx, t, time.Millisecond)
 			time.Sleep(time.Minute)
 			_, err := c.Txn(t.Context(), client.Txn{Preconditions: []client.Precondition{term.Guard}, Ops: []client.Op{{CreateProvider: &client.CreateProvider{Name: "b"}}}})
@@ -126,5 +129,25 @@ func TestObserveAndLeaderReportHolder(t *testing.T) {
 			wantError(t, err, client.ErrNotFound)
 		}
 		wantError(t, err, client.ErrNotFound)
+	})
+}
+
+// A slow observer misses the time in which the lock is free, but not the new fence.
+func TestObserveReportsNewTermOfSameHolder(t *testing.T) {
+	withStore(t, func(t *testing.T, _ *clienttest.Store, c *client.Client) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		next, stop := iter.Pull2(lock.Observe(ctx, c, "a"))
+		defer stop()
+		for range 3 {
+			wantError(t, lock.Do(ctx, c, "a", lock.Options{Value: "address"}, func(_ context.Context, term lock.Term) error {
+				time.Sleep(time.Second) // the observer's mirror catches up
+				got, err, _ := next()
+				if want := (lock.Term{Value: "address", Fence: term.Fence}); got != want {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
+				return err
+			}), nil)
+		}
 	})
 }
