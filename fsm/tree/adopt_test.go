@@ -33,7 +33,13 @@ func TestAdoptionOfAnExpiredClaim(t *testing.T) {
 
 func TestDefaultLimitsSpareOperators(t *testing.T) {
 	s := mustApply(t, sample(t).WithRules(RulesSixth), addUser("batch", "scheduler", 1), SetUserLimit{EveryUser, "VCPU", 1})
-	limited := func(ops ...Op) bool { return mustApply(t, s, ops...).BeyondUser("batch", "VCPU", 2) != nil }
+	limited := func(ops ...Op) bool {
+		t.Helper()
+		next := mustApply(t, s, ops...)
+		enforced := next.BeyondUser("batch", "VCPU", 2) != nil
+		equal(t, "a limit is reported", len(next.UserLimitsOf("batch")) > 0, enforced)
+		return enforced
+	}
 	operator := SetOperator{"batch", true}
 	equal(t, "limited without the right", limited(SetOperator{User: "batch"}), true)
 	equal(t, "limited with the right", limited(operator), false)

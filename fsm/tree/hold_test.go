@@ -56,6 +56,17 @@ func TestHold(t *testing.T) {
 	equal(t, "holds of a later claim", again.NumHolds(), 0)
 }
 
+func TestClaimRenewsFenceOfEachHeldConsumer(t *testing.T) {
+	one := alloc("numa1", "VCPU", 1)
+	s := mustApply(t, sample(t), claimOp(110, one), claimOp(111, one), claimOp(112, one), claimOp(113, one),
+		lease(110, 30), lease(112, 30), lease(113, 30))
+	s = mustApply(t, s, Claim{[]ConsumerClaim{consumerClaim(110, one), consumerClaim(111, one), consumerClaim(112, one)}})
+	equal(t, "the first", holdOf(t, s, 110), Hold{Lease: 30, Fence: 3, Revision: 3})
+	equal(t, "one without a hold", holdOf(t, s, 111), Hold{})
+	equal(t, "the last", holdOf(t, s, 112), Hold{Lease: 30, Fence: 3, Revision: 3})
+	equal(t, "one that was not claimed again", holdOf(t, s, 113), Hold{Lease: 30, Fence: 2, Revision: 2})
+}
+
 func TestEndHolds(t *testing.T) {
 	s := mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 2)), claimOp(198, alloc("numa1", "VCPU", 2)), lease(absent, 30), holdFor(198, 60))
 	end := func(at Time, s *State, holds ...EndedHold) *State {

@@ -83,6 +83,30 @@ func TestUserLimits(t *testing.T) {
 	equal(t, "bob's", s.UserLimitsOf("bob"), []UserLimit{{"bob", "VCPU", 1, 0, true}})
 }
 
+// An operation counts by its net effect on each user.
+func TestUserAtLimitMovesResources(t *testing.T) {
+	s := mustApply(t, sample(t), claimAs("a", "ann", 110, 2), claimAs("a", "bob", 111, 1), SetUserLimit{EveryUser, "VCPU", 2})
+	for name, c := range map[string]struct {
+		other   ConsumerClaim
+		cpus    int64 // of ann's new claim
+		allowed bool
+	}{
+		"all of a released claim":    {ConsumerClaim{Consumer: testUUID(110)}, 2, true},
+		"more than a released claim": {ConsumerClaim{Consumer: testUUID(110)}, 3, false},
+		"what a claim gives up":      {claimAs("a", "ann", 110, 1).Consumers[0], 1, true},
+		"more than a claim gives up": {claimAs("a", "ann", 110, 1).Consumers[0], 2, false},
+		"another user's claim":       {ConsumerClaim{Consumer: testUUID(111)}, 1, false},
+	} {
+		added := claimAs("a", "ann", 112, c.cpus).Consumers[0]
+		for _, consumers := range [][]ConsumerClaim{{c.other, added}, {added, c.other}} {
+			_, e := applyAfter(t, s, 0, Txn{Ops: []Op{Claim{consumers}}})
+			if c.allowed != (e == nil) || e != nil && e.Limit == nil {
+				t.Errorf("%s: got %v, want the limit to allow it: %v", name, e, c.allowed)
+			}
+		}
+	}
+}
+
 func TestLongestDuration(t *testing.T) {
 	const timed, leased, old, colleagues, fresh = 110, 111, 112, 113, 114
 	s := mustApply(t, sample(t).WithRules(RulesNewest),
