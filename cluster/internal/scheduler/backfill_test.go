@@ -62,6 +62,21 @@ func TestBackfillEndsInTime(t *testing.T) {
 	})
 }
 
+func TestBackfillLastsUntilAllResourcesHaveRoom(t *testing.T) {
+	for _, c := range []struct{ gpu, cpu time.Duration }{{time.Hour, time.Minute}, {time.Minute, time.Hour}} {
+		inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+			f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 4)})
+			f.join("gpu", 1, lasts(c.gpu))
+			f.join("cpu", 0, also("VCPU", 1), lasts(c.cpu))
+			f.want("at first", f.serve(), "gpu cpu")
+			f.join("large", 4, also("VCPU", 4))
+			f.join("too long", 1, lasts(time.Hour+time.Second))
+			f.join("just in time", 1, lasts(time.Hour))
+			f.want(fmt.Sprintf("behind a GPU for %v and a CPU for %v", c.gpu, c.cpu), f.serve(), "just in time")
+		})
+	}
+}
+
 // A job without an end that has just started may finish at any moment.
 func TestNoBackfillBehindNewJobWithoutEnd(t *testing.T) {
 	inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {

@@ -47,6 +47,21 @@ func TestRunGoesBeforeItsOwnersSubmittedJobsInFairOrder(t *testing.T) {
 	}
 }
 
+func TestEveryRunGoesBeforeItsOwnersSubmittedJobs(t *testing.T) {
+	for _, sizes := range [][]int64{{1, 1, 1}, {1, 2, 1}, {1, 1, 2}} {
+		f := newFarm(t, 1, 2)
+		f.fair = true
+		f.join("running", 2, by("dan"))
+		f.serve()
+		f.join("submitted", 1, by("ann"), submitted)
+		for i, gpus := range sizes {
+			f.join(fmt.Sprint("run", i), gpus, by("ann"))
+		}
+		f.serve()
+		f.want(fmt.Sprint("the order with the sizes ", sizes), f.forecastOrder(), "run0 run1 run2 submitted")
+	}
+}
+
 func TestRunOvertakesOnlyItsOwnersBackgroundJobs(t *testing.T) {
 	f := newFarm(t, 1, 1)
 	f.fair = true

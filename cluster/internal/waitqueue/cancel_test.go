@@ -124,6 +124,21 @@ func TestCancelAll(t *testing.T) {
 	}
 }
 
+func TestCancelAllOutlivesOtherCancellations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, bob := line(t, 4, 4)
+		ann.elect()
+		time.Sleep(time.Minute)
+		ann.cancelAll()
+		bob.cancelAll()
+		if _, err := ann.queue.CancelAll(t.Context(), OwnerCancellation{Owner: Owner{User: "ann"}, By: "ann", Project: "other"}); err != nil {
+			t.Fatal(err)
+		}
+		ann.wantCanceled()
+		bob.wantCanceled()
+	})
+}
+
 func TestCancellationSparesSameNameInAnotherProject(t *testing.T) {
 	for _, absence := range []time.Duration{0, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
