@@ -219,6 +219,17 @@ func TestWaitExitCodes(t *testing.T) {
 		s.end(fmt.Sprint("b000000", i), "sweep", wire.JobFailed, int64(10+i))
 	}
 	s.expect("wait sweep", 10, "*b0000000*; in all, 6 failed. *")
+
+	// After a change of leader, the list may lack jobs that wait.
+	s.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/jobs/search" {
+			store.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(wire.JobList{Incomplete: true, Jobs: []wire.Job{{ID: "a0000001", Name: "good", State: wire.JobDone}}})
+	})
+	s.expect("wait good --wait 0", runcmd.ExitNoRoom, "*--wait is over: 1 done")
 }
 
 // retry records a job that replaces another.

@@ -164,6 +164,28 @@ func TestEachPredecessorMustSucceed(t *testing.T) {
 	}
 }
 
+func TestDoubtBeginsAnewAfterAPredecessorHasComeBack(t *testing.T) {
+	for _, state := range []string{wire.JobLost, jobrule.Unknown} {
+		synctest.Test(t, func(t *testing.T) {
+			p, missing := NewPredecessors([]string{idOf(1)}), map[string]string{idOf(1): state}
+			for round := range 2 {
+				p.update(nil) // the predecessor runs
+				p.update(missing)
+				time.Sleep(jobrule.DoubtFor(state) - time.Second)
+				p.update(missing)
+				if p.failure != nil {
+					t.Errorf("%s, in doubt %d: got %v, want no failure yet", state, round+1, p.failure)
+				}
+			}
+			time.Sleep(time.Second)
+			p.update(missing)
+			if p.failure == nil {
+				t.Errorf("%s, after the doubt: got no failure, want one", state)
+			}
+		})
+	}
+}
+
 func TestMaxRunningCountsTheOwnersActiveJobsOfTheName(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.add(1, "ann", "train", wire.JobRunning)

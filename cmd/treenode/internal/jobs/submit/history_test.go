@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
@@ -28,6 +29,8 @@ type history struct {
 	t       *testing.T
 	dir     string
 	records []wire.Job
+	// user is the caller, if the cluster has authentication.
+	user string
 	// changes has the selected jobs of each request that is not a query, by its path.
 	changes map[string][]string
 }
@@ -40,7 +43,7 @@ func idOf(n int) string { return fmt.Sprintf("%08d", n) }
 
 func (h *history) newOrder(n int, name, arg string) *waiter.Order {
 	o := &waiter.Order{Format: 1}
-	o.Job = order.Job{ID: idOf(n), Dir: []byte(h.dir), Args: [][]byte{[]byte("/missing/train"), []byte(arg)}}
+	o.Job = order.Job{ID: idOf(n), Command: "command of " + idOf(n), Dir: []byte(h.dir), Args: [][]byte{[]byte("/missing/train"), []byte(arg)}}
 	o.Request.Name, o.Self.Cluster = name, "c1"
 	return o
 }
@@ -85,6 +88,11 @@ func (h *history) list(s wire.JobSelection) wire.JobList {
 func (h *history) newBatch() *Batch {
 	store := clienttest.InMemory()
 	store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if h.user != "" && r.URL.Path == "/v1/whoami" {
+			w.Header().Set("Content-Type", "application/json")
+			json.NewEncoder(w).Encode(wire.Identity{User: h.user})
+			return
+		}
 		var s wire.JobSelection
 		if !strings.HasPrefix(r.URL.Path, "/v1/jobs/") || json.NewDecoder(r.Body).Decode(&s) != nil {
 			store.ServeHTTP(w, r)
@@ -110,6 +118,9 @@ func (h *history) newBatch() *Batch {
 		Client: c, Env: []string{"SEED=1"}, Umask: 0o077, FixedToken: true,
 		Orders:  func() waiter.Orders { return waiter.OrdersIn(waiter.Dir(h.dir)) },
 		ImageOf: func(wire.Question, []string, []string) *container.Image { return nil },
+		TakeCopy: func(context.Context, []byte, []string) (*projectcopy.Snapshot, error) {
+			return &projectcopy.Snapshot{Copy: new(projectcopy.Copy)}, nil
+		},
 		FindJobs: func(_ context.Context, _ *client.Client, refs []string) (wire.JobList, error) {
 			return h.list(wire.JobSelection{Jobs: refs}), nil
 		},
@@ -139,8 +150,29 @@ func TestAfterWaitsForEachJobThatCountsAndHasNotSucceeded(t *testing.T) {
 		t.Error(err)
 	}
 	h.want("the predecessors", strings.Fields(string(b.Files[model.AfterFile])), 2, 3, 6, 9)
+	if _, err := b.SetCopy(t.Context(), model, true, nil); err != nil {
+		t.Error(err)
+	}
+	h.want("the jobs that may leave results", strings.Fields(string(b.Files[model.ResultsFile])), 1, 2, 3, 6, 7, 8, 9)
 	if err := b.SetPredecessors(t.Context(), model, []string{"prepare", "given"}); err == nil {
 		t.Error("got no error for a name whose jobs are all dismissed, want one")
+	}
+}
+
+// A record has no log if the caller may not see how the job ends.
+func TestAfterRejectsOnlyJobsWhoseEndWillBeHidden(t *testing.T) {
+	h := newHistory(t)
+	h.user = "ann"
+	b := h.newBatch()
+	for state, unfinished := range map[string]bool{wire.JobWaiting: true, wire.JobRunning: true, wire.JobDone: false} {
+		for _, j := range []wire.Job{{User: "ann"}, {User: "bob"}, {User: "bob", Log: "/log"}} {
+			j.ID, j.State = idOf(2), state
+			h.records = []wire.Job{{ID: idOf(1), User: "ann", State: wire.JobRunning}, j}
+			err := b.SetPredecessors(t.Context(), new(waiter.Order), idsOf(1, 2))
+			if want := unfinished && j.User == "bob" && j.Log == ""; (err != nil) != want {
+				t.Errorf("a %s job of %s with the log %q: got %v, want an error: %v", state, j.User, j.Log, err, want)
+			}
+		}
 	}
 }
 
@@ -160,6 +192,7 @@ func TestSubmissionReplacesOnlyUnsuccessfulJobsWithTheSameWork(t *testing.T) {
 	h.add(11, "train", wire.Job{State: wire.JobFailed, EndedAt: new(time.Now().Add(-jobid.CountsFor))}, nil)
 	h.add(12, "train", wire.Job{State: wire.JobTimeout, EndedAt: new(time.Now().Add(time.Hour - jobid.CountsFor))}, nil)
 	h.add(13, "train", wire.Job{State: wire.JobCanceled, CanceledByOwner: true}, nil)
+	h.add(14, "train", wire.Job{State: wire.JobCanceled}, func(o *waiter.Order) { o.Job.Args[1] = []byte("other") })
 	h.add(20, "prepare", wire.Job{State: wire.JobFailed, RetriedAs: idOf(22)}, nil)
 	h.add(21, "prepare", wire.Job{State: wire.JobRunning}, nil)
 	h.add(22, "prepare", wire.Job{State: wire.JobWaiting, RetryOf: idOf(20), SubmittedAt: time.Now().Add(time.Hour)}, nil)
@@ -221,11 +254,32 @@ func TestRetryRepeatsEachFailureOnceAfterTheRetriesOfItsPredecessors(t *testing.
 	var replaced []string
 	for _, o := range r.Orders {
 		replaced = append(replaced, o.RetryOf)
-		if o.Job.Umask != 0o077 || !o.FixedToken {
-			t.Errorf("got the order %+v, want it to have the caller's umask and fixed token", o)
+		if o.Job.Umask != 0o077 || !o.FixedToken || !slices.Equal(o.Job.Limits, order.SoftLimits()) {
+			t.Errorf("got the order %+v, want it to have the caller's umask, fixed token and limits", o)
+		}
+		if got, want := o.Record().Command, "command of "+o.RetryOf; got != want {
+			t.Errorf("got the record of a retry with the command %q, want %q", got, want)
 		}
 		after := map[string][]int{idOf(6): {2, 11}}[o.RetryOf]
 		h.want("the predecessors of the retry of "+o.RetryOf, strings.Fields(string(r.Files[o.AfterFile])), after...)
 	}
 	h.want(fmt.Sprint("the retried jobs, with the error ", err), replaced, 3, 6, 7, 8)
+}
+
+func TestJobOfALoopKeepsItsValueHoweverItIsSelected(t *testing.T) {
+	h := newHistory(t)
+	h.add(1, "train", wire.Job{State: wire.JobDone}, nil)
+	h.add(2, "train", wire.Job{State: wire.JobFailed}, func(o *waiter.Order) { o.Environment.Changed = [][]byte{[]byte("SEED=2")} })
+	for _, refs := range [][]string{{"train"}, {idOf(2)}} {
+		r, err := h.newBatch().PlanRetry(t.Context(), h.list(wire.JobSelection{Jobs: refs}).Jobs, RetryOptions{Refs: refs, States: RetriedStates})
+		if err == nil {
+			err = r.Fill(idsOf(11))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := fmt.Sprintf("%s", slices.Concat(r.Env, r.Orders[0].Job.Env)), "[SEED=2 PWD="+h.dir+"]"; got != want {
+			t.Errorf("the retry of %s: got the environment %s, want %s", refs, got, want)
+		}
+	}
 }

@@ -7,11 +7,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -71,15 +73,54 @@ func TestWithdrawalIsAllOrNoneAfterPowerCutAtAnyStep(t *testing.T) {
 		s.cutPower()
 		s.store.Always(nil)
 	}
-	killAtEachStep(t, cutPowerAndRecover, func(s *site) {
-		s.crowded = true
-		s.store.Always(loseAnswersToTransactions)
-		err := s.submit(2, nil, nil)
-		s.locked(func() { s.store.Always(nil) })
-		s.wantAllOrNone(2, err)
-		if !errors.Is(err, lifecycle.ErrIDTaken) { // without an order, the waiter cannot tell whose the records are
-			s.wantWaitingRecords()
+	for _, retryOf := range []string{"", idOf(9)} {
+		killAtEachStep(t, cutPowerAndRecover, func(s *site) {
+			s.crowded = true
+			s.addEnded(9, "", wire.JobFailed)
+			s.store.Always(loseAnswersToTransactions)
+			submission := s.newSubmission(1, 2, nil)
+			submission.Orders[0].RetryOf = retryOf
+			err := s.send(submission, nil)
+			s.locked(func() { s.store.Always(nil) })
+			s.wantAllOrNone(2, err)
+			if !errors.Is(err, lifecycle.ErrIDTaken) { // without an order, the waiter cannot tell whose the records are
+				s.wantWaitingRecords()
+			}
+		})
+	}
+}
+
+// addEnded adds the record of job n, which is done or has failed on a machine that has the job's ID as its name.
+func (s *site) addEnded(n int, retryOf, state string) {
+	s.t.Helper()
+	spec := wire.JobSpec{ID: idOf(n), Name: "train", Login: "ann", RetryOf: retryOf}
+	end := wire.EndJob{Job: spec, State: state, Consumer: spec.ID + "-0000-4000-8000-000000000000", Machine: spec.ID}
+	if state == wire.JobFailed {
+		end.ExitCode = 1
+	}
+	_, err := s.machine.Txn(s.t.Context(), wire.Txn{Ops: []wire.Op{{SubmitJob: &spec}, {EndJob: &end}}})
+	s.must(err)
+}
+
+func TestWithdrawalEndsTheRecordsOfAllTransactions(t *testing.T) {
+	inSite(t, func(s *site) {
+		ctx, long := s.t.Context(), strings.Repeat("<", wire.MaxJobTextBytes) // JSON has six bytes for each of these
+		a := &admission{client: &sharedClient{Client: s.machine}, Submission: s.newSubmission(1, maxRecordBytes/(12*len(long))+5, func(o *Order) {
+			o.After, o.Job.Log = long, []byte(long)
+		})}
+		s.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			if a.recorded == 0 {
+				store.ServeHTTP(w, r)
+				return
+			}
+			loseAnswersToTransactions(store, w, r)
+		})
+		if err := a.addRecords(ctx, a.Orders); err == nil {
+			s.t.Error("got no error, want that of a second transaction")
 		}
+		s.store.Always(nil)
+		a.endRecords(ctx)
+		s.wantWaitingRecords()
 	})
 }
 
@@ -179,10 +220,28 @@ func TestSweepIsRejectedIfTheQueueWouldRejectAnyJob(t *testing.T) {
 	})
 }
 
-// The machine has eight CPUs. That a similar job was accepted a moment ago says nothing about what is free now.
+func TestSweepIsRejectedIfNoMachineCanRunOneOfItsJobs(t *testing.T) {
+	inSite(t, func(s *site) {
+		for i := range 3 {
+			submission := s.newSubmission(1, 3, nil)
+			submission.Orders[i].Job.Needs = order.NeedsOf(s.work+"/missing", s.work, nil)
+			if err := s.send(submission, nil); err == nil {
+				s.t.Errorf("job %d lacks its program: got no error, want one", i+1)
+			}
+		}
+		s.wantStates()
+		s.must(s.submit(3, nil, nil))
+	})
+}
+
+// The machine has eight CPUs. That a similar job was accepted a moment ago says nothing about what is free now. The CPUs of a
+// machine that the waiter cannot reach do not count.
 func TestJobThatDoesNotWaitIsAcceptedOnlyIfItFitsNow(t *testing.T) {
 	inSite(t, func(s *site) {
 		s.keepsRunning = true
+		far := wire.PopulateProvider{UUID: boxUUID, Name: "far", Traits: []string{"COMPUTE_NODE"}, Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}
+		_, err := s.machine.Txn(s.t.Context(), wire.Txn{Ops: []wire.Op{{Populate: &wire.Populate{Providers: []wire.PopulateProvider{far}}}}})
+		s.must(err)
 		submit := func(n int, cpus int64, wait time.Duration) error {
 			return s.send(s.newSubmission(n, n, func(o *Order) { o.Request.Question.Groups[0].Resources["VCPU"], o.Wait = cpus, wait }), nil)
 		}

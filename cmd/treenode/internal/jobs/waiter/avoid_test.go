@@ -35,8 +35,9 @@ func (willingFleet) Offer(context.Context, lifecycle.OfferedJob, client.ClaimDet
 	return nil
 }
 
-// clusterWithBadGPU returns a client of a machine with two GPUs. While failing is set, all jobs are told to avoid one.
-func clusterWithBadGPU(t *testing.T, failing *atomic.Bool) *client.Client {
+// clusterWithBadGPU returns a client of a machine with two GPUs. While failing is set, all jobs are told to avoid the
+// given provider.
+func clusterWithBadGPU(t *testing.T, failing *atomic.Bool, avoided wire.JobAvoidance) *client.Client {
 	store := clienttest.InMemory()
 	t.Cleanup(store.Close)
 	c, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
@@ -59,7 +60,7 @@ func clusterWithBadGPU(t *testing.T, failing *atomic.Bool) *client.Client {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(wire.JobList{Avoided: []wire.JobAvoidance{{Provider: badGPU, ProviderName: "bad"}}}) // in memory
+		_ = json.NewEncoder(w).Encode(wire.JobList{Avoided: []wire.JobAvoidance{avoided}}) // in memory
 	})
 	return c
 }
@@ -67,7 +68,7 @@ func clusterWithBadGPU(t *testing.T, failing *atomic.Bool) *client.Client {
 func TestJobsAvoidFailingGPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failing atomic.Bool
-		c, shared := clusterWithBadGPU(t, &failing), new(avoidances)
+		c, shared := clusterWithBadGPU(t, &failing, wire.JobAvoidance{Provider: badGPU, ProviderName: "bad"}), new(avoidances)
 		newFleet := func(gpus int64, leftOut ...string) lifecycle.Fleet {
 			o := &Order{Recorded: true, Description: order.Description{Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: &wire.GPUs{Count: gpus}}}}}
 			f := shared.avoiding(t.Context(), willingFleet{leftOut}, c, o)
@@ -101,5 +102,31 @@ func TestJobsAvoidFailingGPU(t *testing.T) {
 		wantAvoided("while the waiter asks again", second, badGPU)
 		synctest.Wait()
 		wantAvoided("afterwards", second)
+	})
+}
+
+func TestJobsAvoidEachGPUOfFailingMachineWhileTheOthersAreBusy(t *testing.T) {
+	const otherUUID = "00000000-0000-4000-8000-000000000004"
+	synctest.Test(t, func(t *testing.T) {
+		var failing atomic.Bool
+		failing.Store(true)
+		ctx, c := t.Context(), clusterWithBadGPU(t, &failing, wire.JobAvoidance{Provider: boxUUID, ProviderName: "box"})
+		other := wire.PopulateProvider{UUID: otherUUID, Name: "other", Inventories: map[string]wire.Inventory{gpu.Class: {Total: 1}}}
+		_, addErr := c.Txn(ctx, wire.Txn{Ops: []wire.Op{{Populate: &wire.Populate{Providers: []wire.PopulateProvider{other}}}}})
+		gpus := &wire.GPUs{Count: 1}
+		_, claimErr := c.ClaimFound(ctx, wire.FindClaim{Question: wire.Question{GPUs: gpus, Avoid: []string{boxUUID}}})
+		if err := errors.Join(addErr, claimErr); err != nil {
+			t.Fatal(err)
+		}
+		o := &Order{Recorded: true, Description: order.Description{Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: gpus}}}}
+		f := new(avoidances).avoiding(ctx, willingFleet{}, c, o)
+		machines := map[string]string{badGPU: "box", goodGPU: "box", otherUUID: "other"}
+		for provider, machine := range machines {
+			claim := client.ClaimDetails{Machines: machines, Hold: wire.Hold{Allocations: []wire.ChosenAllocation{{Provider: provider}}}}
+			err := f.Offer(ctx, lifecycle.OfferedJob{}, claim)
+			if _, declined := errors.AsType[*lifecycle.Declined](err); declined != (machine == "box") {
+				t.Errorf("got %v for the offer of %s on %s, want only those on box declined", err, provider, machine)
+			}
+		}
 	})
 }

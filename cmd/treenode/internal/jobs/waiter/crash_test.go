@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -447,7 +448,7 @@ func (w *testWaiter) mustWait(r *http.Request) bool {
 	w.must(cmp.Or(err, json.Unmarshal(body, &claim)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ctx.Err() != nil || claim.Find == nil || (!w.full && len(claim.Find.Question.Avoid) == 0) {
+	if w.ctx.Err() != nil || claim.Find == nil || (!w.full && !slices.Contains(claim.Find.Question.Avoid, siteHost)) {
 		return false
 	}
 	w.ticket = claim.Find.Ticket

@@ -30,3 +30,23 @@ func TestMayReplace(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowanceCoversOnlyWhatItHas(t *testing.T) {
+	own := Allowance{Groups: []int{10, 20}, Amounts: []uint64{4, 20}}
+	for _, c := range []struct {
+		other Allowance
+		want  bool
+	}{
+		{own, true},
+		{Allowance{Groups: []int{20}, Amounts: []uint64{3, 19}}, true},
+		{Allowance{Amounts: []uint64{4, 20, 1}}, true}, // another release may know more limits
+		{Allowance{Amounts: []uint64{5, 20}}, false},
+		{Allowance{Amounts: []uint64{4, 21}}, false},
+		{Allowance{Groups: []int{30, 10}}, false},
+		{Allowance{Groups: []int{10, 30}}, false},
+	} {
+		if got := own.covers(c.other); got != c.want {
+			t.Errorf("%v covers %v: got %v, want %v", own, c.other, got, c.want)
+		}
+	}
+}

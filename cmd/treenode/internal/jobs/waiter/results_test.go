@@ -46,3 +46,26 @@ func TestSuccessorFindsResultsAfterAnOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.addEnded(1, "", wire.JobDone)
+		s.addEnded(2, "", wire.JobFailed)
+		s.addEnded(3, idOf(2), wire.JobFailed)
+		s.addEnded(4, idOf(3), wire.JobDone)
+		s.addEnded(5, "", wire.JobFailed)
+		s.addEnded(6, idOf(5), wire.JobDone)
+		j := &waitingJob{Order: s.newSubmission(7, 7, nil).Orders[0], server: newTestServer(s.t)}
+		for n := 1; n <= 6; n++ {
+			o := newOrder(j.server, n, 1)
+			o.Job.Copy = &projectcopy.Copy{Project: []byte("/project")}
+			s.must(j.server.dir.writeOrder(o, j.server.dir.disk.Write))
+		}
+		j.ResultsFile = "results"
+		writeFile(s.t, j.server.dir.path(filesDir, j.ResultsFile), "00000001 00000002 00000005 00000006")
+		got, err := j.findResults(s.t.Context(), s.machine)
+		if want := []string{idOf(1), idOf(4), idOf(6)}; err != nil || !slices.Equal(got.Machines, want) || len(got.Marks) != len(want) {
+			s.t.Errorf("got the results %+v and the error %v, want one mark and the machine of each of %q", got, err, want)
+		}
+	})
+}

@@ -167,3 +167,35 @@ func TestJobsAreUnparkedOldestFirst(t *testing.T) {
 		expectFiles(t, s.dir.path(), endedDir, "log")
 	})
 }
+
+// A job that has entered the queue does not wait for its gates again, and a job whose part runs does not enter the queue.
+func TestNextWaiterGoesOnWithEachJobWhereItWas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t)
+		s.queued[""] = maxQueued
+		for i, change := range []func(*Order){
+			func(o *Order) { o.Queued = time.Time{} },
+			func(o *Order) { o.Queued, o.AfterFile = time.Time{}, "after" },
+			func(o *Order) { o.Queued, o.MaxRunning = time.Time{}, 1 },
+			func(o *Order) { o.AfterFile = "after" },
+			func(o *Order) { o.MaxRunning = 1 },
+			func(o *Order) { o.Started = true },
+		} {
+			o := newOrder(s, i+1, 1)
+			change(o)
+			if err := s.dir.writeOrder(o, s.dir.disk.Write); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := s.recover(t.Context()); err != nil || len(s.jobs) != 6 {
+			t.Fatalf("got %d jobs and the error %v, want all six", len(s.jobs), err)
+		}
+		expectParked(t, s, "5", "4", "3", "2", "1")
+		for id, e := range s.jobs {
+			deferred, runs := id == idOf(2) || id == idOf(3), id == idOf(6)
+			if e.deferred != deferred || e.partRuns != runs {
+				t.Errorf("job %s: got deferred: %t and running: %t, want %t and %t", id, e.deferred, e.partRuns, deferred, runs)
+			}
+		}
+	})
+}

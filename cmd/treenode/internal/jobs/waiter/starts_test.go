@@ -318,6 +318,17 @@ func TestMaxRunningHoldsForEachUserAndName(t *testing.T) {
 	})
 }
 
+// Without authentication, only the login tells whose a job is.
+func TestMaxRunningCountsOnlyTheJobsOfTheLogin(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.keepsRunning = true
+		s.must(s.submit(1, func(o *Order) { o.Details.Login = "bob" }, nil))
+		s.must(s.send(s.newSubmission(2, 3, func(o *Order) { o.MaxRunning = 1 }), nil))
+		s.wantStarted("at first", 1, 2)
+		s.wantStarted("later", 1, 2)
+	})
+}
+
 // A job with a fixed token can never start, and "treenode jobs" must learn of that. Any other job outlasts the rejection.
 func TestRejectedTokenEndsOnlyJobsWhoseTokenIsFixed(t *testing.T) {
 	inSite(t, func(s *site) {
