@@ -179,3 +179,33 @@ func serveStatus(t *testing.T, inv *Invitation, status int) {
 	server.Start()
 	t.Cleanup(server.Close)
 }
+
+func TestWriteCorrectsContentAndModeUntilUndone(t *testing.T) {
+	for _, old := range []file{
+		{content: []byte("key"), mode: 0o600},
+		{content: []byte("key"), mode: 0o644},
+		{content: []byte("old"), mode: 0o600},
+		{content: []byte("old"), mode: 0o644},
+	} {
+		old.path, old.group = filepath.Join(t.TempDir(), "key"), noGroup
+		wantFile := func(when string, want file) {
+			t.Helper()
+			info, statErr := os.Stat(want.path)
+			content, readErr := os.ReadFile(want.path)
+			mustSucceed(t, errors.Join(statErr, readErr))
+			if info.Mode() != want.mode || string(content) != string(want.content) {
+				t.Errorf("%s: got %q with mode %v, want %q with mode %v", when, content, info.Mode(), want.content, want.mode)
+			}
+		}
+		mustSucceed(t, old.place())
+		var changes undoLog
+		next := file{path: old.path, content: []byte("key"), mode: 0o600, group: noGroup}
+		changed, err := changes.write(next)
+		if want := string(old.content) != "key"; err != nil || changed != want {
+			t.Errorf("over %q: got changed = %t and the error %v, want %t", old.content, changed, err, want)
+		}
+		wantFile("after the write", next)
+		wantError(t, changes.undoOnError(errors.New("a later step failed")), "a later step failed")
+		wantFile("after the undo", old)
+	}
+}

@@ -99,15 +99,15 @@ func TestFurtherInvitationsSpareARunningAgent(t *testing.T) {
 	mustSucceed(t, err)
 	_, err = c.admin.CreateProvider(t.Context(), client.CreateProvider{Name: "b", UUID: id})
 	mustSucceed(t, err)
-	for range maxFurtherTokens + 1 {
+	for range maxFurtherTokens + 3 {
 		tokens = append(tokens, inviteFromACopy())
 	}
 	var valid []bool
 	for _, token := range tokens {
 		valid = append(valid, c.ownerOf(token) != "")
 	}
-	// The last invitation replaces the oldest further token, and not the token with which the machine has joined.
-	if want := []bool{false, true, false, true, true, true, true}; !slices.Equal(valid, want) {
+	// Each of the last three invitations replaces the oldest further token, and not the token with which the machine has joined.
+	if want := []bool{false, true, false, false, false, true, true, true, true}; !slices.Equal(valid, want) {
 		t.Errorf("got the validities %v, want %v", valid, want)
 	}
 	if got, want := c.invite(t, InviteRequest{Name: "b"}).AgentToken, tokens[len(tokens)-1]; got != want {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
@@ -69,55 +70,55 @@ func TestPostponeRestart(t *testing.T) {
 }
 
 func TestLeaveUndoesJoin(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	l := layoutBelow(t.TempDir())
-	dir := filepath.Dir(l.Data)
-	const own = "log_level: debug\n" + packageDefault + "\n"
-	dataFile := filepath.Join(l.Data, "log")
-	err := errors.Join(os.Mkdir(l.NodeConfig, 0o700), os.WriteFile(l.nodeOptions(), []byte(own), 0o600), os.Mkdir(l.Data, 0o700), os.WriteFile(dataFile, nil, 0o600))
-	if err = errors.Join(err, join(t, mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1"), dir)); err != nil {
-		t.Fatal(err)
-	}
-	run := devicelock.Dir(l.Run)
-	if err := run.Publish("00000000-0000-4000-8000-000000000001", nil, true); err != nil {
-		t.Fatal(err)
-	}
-	job, err := run.Locks([]devicelock.Device{devicelock.JobMark})
-	if err == nil {
-		_, err = job.TryLock()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := LeaveRequest{Dir: dir, Report: t.Logf}
-	if _, err := Leave(t.Context(), r); !errors.As(err, new(*RefusalError)) || !exists(l.invitation()) {
-		t.Fatalf("with a job: got %v, want a refusal that changes nothing", err)
-	}
-	job.Unlock()
-	job.Close()
-
-	if _, err := Leave(t.Context(), r); err != nil {
-		t.Fatal(err)
-	}
-	for path, state := range snapshot(t, dir) {
-		switch path {
-		case dir, l.NodeConfig, l.Data, dataFile, l.keptCA():
-		case l.nodeOptions():
-			if !strings.HasSuffix(state, " "+own) {
-				t.Errorf("got the options %q, want %q", state, own)
-			}
-		default:
-			t.Errorf("%s is left", path)
+	synctest.Test(t, func(t *testing.T) {
+		l := layoutBelow(t.TempDir())
+		dir := filepath.Dir(l.Data)
+		const own = "log_level: debug\n" + packageDefault + "\n"
+		dataFile := filepath.Join(l.Data, "log")
+		err := errors.Join(os.Mkdir(l.NodeConfig, 0o700), os.WriteFile(l.nodeOptions(), []byte(own), 0o600), os.Mkdir(l.Data, 0o700), os.WriteFile(dataFile, nil, 0o600))
+		if err = errors.Join(err, join(t, mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1"), dir)); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if _, err := Leave(t.Context(), r); !errors.Is(err, ErrNotJoined) || !exists(dataFile) || !exists(l.nodeOptions()) {
-		t.Errorf("repeated: got %v, want ErrNotJoined, the data and the options", err)
-	}
-	r.DeleteData = true
-	if _, err := Leave(t.Context(), r); err != nil || exists(l.Data) {
-		t.Errorf("with DeleteData: got %v, want no error and no data", err)
-	}
+		run := devicelock.Dir(l.Run)
+		if err := run.Publish("00000000-0000-4000-8000-000000000001", nil, true); err != nil {
+			t.Fatal(err)
+		}
+		job, err := run.Locks([]devicelock.Device{devicelock.JobMark})
+		if err == nil {
+			_, err = job.TryLock()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := LeaveRequest{Dir: dir, Report: t.Logf}
+		if _, err := Leave(t.Context(), r); !errors.As(err, new(*RefusalError)) || !exists(l.invitation()) {
+			t.Fatalf("with a job: got %v, want a refusal that changes nothing", err)
+		}
+		job.Unlock()
+		job.Close()
+
+		if _, err := Leave(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		for path, state := range snapshot(t, dir) {
+			switch path {
+			case dir, l.NodeConfig, l.Data, dataFile, l.keptCA():
+			case l.nodeOptions():
+				if !strings.HasSuffix(state, " "+own) {
+					t.Errorf("got the options %q, want %q", state, own)
+				}
+			default:
+				t.Errorf("%s is left", path)
+			}
+		}
+		if _, err := Leave(t.Context(), r); !errors.Is(err, ErrNotJoined) || !exists(dataFile) || !exists(l.nodeOptions()) {
+			t.Errorf("repeated: got %v, want ErrNotJoined, the data and the options", err)
+		}
+		r.DeleteData = true
+		if _, err := Leave(t.Context(), r); err != nil || exists(l.Data) {
+			t.Errorf("with DeleteData: got %v, want no error and no data", err)
+		}
+	})
 }
 
 // joinAsAgent installs an invitation for the node n1 as if it were for an agent.
@@ -134,42 +135,42 @@ func joinAsAgent(t *testing.T, inv Invitation, dir string) {
 }
 
 func TestLeaveDeletesOnlyWhatJoinMade(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	dir := t.TempDir()
-	l := layoutBelow(dir)
-	own := []string{filepath.Join(l.Data, "images"), filepath.Join(l.Audit, "report"), filepath.Join(l.Run, "train.sh"), l.nodeFile("peer.key")}
-	for _, path := range own {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		l := layoutBelow(dir)
+		own := []string{filepath.Join(l.Data, "images"), filepath.Join(l.Audit, "report"), filepath.Join(l.Run, "train.sh"), l.nodeFile("peer.key")}
+		for _, path := range own {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		joinAsAgent(t, *mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1"), dir)
+		if _, err := Leave(t.Context(), LeaveRequest{Dir: dir, DeleteData: true, Report: t.Logf}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	joinAsAgent(t, *mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1"), dir)
-	if _, err := Leave(t.Context(), LeaveRequest{Dir: dir, DeleteData: true, Report: t.Logf}); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range own {
-		if !exists(path) {
-			t.Errorf("%s is deleted, want it kept", path)
+		for _, path := range own {
+			if !exists(path) {
+				t.Errorf("%s is deleted, want it kept", path)
+			}
 		}
-	}
+	})
 }
 
 // Earlier versions invited a node as an agent if the CA directory was an old copy.
 func TestLeaveProtectsTheMajorityAfterAnAgentsInvitation(t *testing.T) {
-	slowtest.Skip(t)
-	t.Parallel()
-	dir, other := t.TempDir(), freeNode(t, "n2")
-	l, inv := layoutBelow(dir), mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1")
-	peers := datadir.Peers{RaftID: "n1", Members: []datadir.Peer{{RaftID: "n1", Peer: inv.Self().Peer()}, {RaftID: "n2", Peer: other.Peer()}}}
-	if err := errors.Join(join(t, inv, dir), os.MkdirAll(l.Data, 0o700), peers.Save(l.Data)); err != nil {
-		t.Fatal(err)
-	}
-	joinAsAgent(t, *inv, dir)
-	r := LeaveRequest{Dir: dir, Report: t.Logf}
-	if _, err := Leave(t.Context(), r); !errors.As(err, new(*RefusalError)) {
-		t.Errorf("got %v, want a refusal", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir, other := t.TempDir(), freeNode(t, "n2")
+		l, inv := layoutBelow(dir), mustInvite(t, newTestCluster(t, freeNode(t, "n1")), "n1")
+		peers := datadir.Peers{RaftID: "n1", Members: []datadir.Peer{{RaftID: "n1", Peer: inv.Self().Peer()}, {RaftID: "n2", Peer: other.Peer()}}}
+		if err := errors.Join(join(t, inv, dir), os.MkdirAll(l.Data, 0o700), peers.Save(l.Data)); err != nil {
+			t.Fatal(err)
+		}
+		joinAsAgent(t, *inv, dir)
+		r := LeaveRequest{Dir: dir, Report: t.Logf}
+		if _, err := Leave(t.Context(), r); !errors.As(err, new(*RefusalError)) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
 }
 
 func TestNoWayBackOnceTheNodeHasRunTheNewProgram(t *testing.T) {
@@ -273,5 +274,27 @@ func TestSurveyFindsAMovedDataDirectory(t *testing.T) {
 	s, err := (&Installation{Layout: layoutBelow(t.TempDir())}).surveyPeers(t.Context())
 	if err != nil || s.postponeRestart() == nil {
 		t.Errorf("got %+v, %v; want a survey that postpones the restart", s, err)
+	}
+}
+
+func TestUpgradeRestartsOnlyARunningServiceThatHasChanged(t *testing.T) {
+	for _, c := range []struct{ stopped, newUnit, newProgram, want bool }{
+		{},
+		{newUnit: true, want: true},
+		{newProgram: true, want: true},
+		{stopped: true, newUnit: true, newProgram: true},
+	} {
+		in := fakeSystem(t, fmt.Sprintf("case $1 in show) exit 1;; is-active) ! %t;; esac", c.stopped))
+		unit, err := agentService.nextUnit(nil, localProgram)
+		mustSucceed(t, err)
+		if c.newUnit {
+			unit = withProgram(unit, packageProgram)
+		}
+		writeText(t, agentService.ownUnit(), string(unit))
+		d := &deployment{Installation: in, changes: new(undoLog), program: localProgram, programChanged: c.newProgram}
+		mustSucceed(t, d.upgrade(t.Context(), agentService))
+		if got := len(d.restarted) > 0; got != c.want {
+			t.Errorf("%+v: got a restart: %t, want %t", c, got, c.want)
+		}
 	}
 }
