@@ -291,3 +291,19 @@ func TestEncryption(t *testing.T) {
 		check(t, c.Keys.Replace(parseKeys(t, "c", "b")))
 	})
 }
+
+func TestKeyOfEveryArchiveIsRetained(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, node := newConfig(t), newNode(t)
+		for _, keys := range [][]string{{"a"}, {"b", "a"}, {"c", "b", "a"}} {
+			c.Keys = atrest.NewRing(parseKeys(t, keys...))
+			runFor(t, c, node, 50*time.Minute) // each run writes one archive
+		}
+		check(t, c.Keys.Replace(parseKeys(t, "d", "c", "b", "a")))
+		for missing, keys := range map[string][]string{"a": {"d", "c", "b"}, "b": {"d", "c", "a"}, "c": {"d", "b", "a"}} {
+			if err := c.Keys.Replace(parseKeys(t, keys...)); !errors.As(err, new(*atrest.MissingKeyError)) {
+				t.Errorf("removing the key %s: got %v, want a missing key", missing, err)
+			}
+		}
+	})
+}

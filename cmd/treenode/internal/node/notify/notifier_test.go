@@ -158,6 +158,29 @@ func TestSweepMakesOneMessageAcrossARestart(t *testing.T) {
 	}
 }
 
+// A job's person is its user, or else its login.
+func TestOnlyTheSamePersonAndNameHoldBackAMessage(t *testing.T) {
+	for _, c := range []struct {
+		user         string // of the ended job, which has the login ann and the name lr
+		waiting      tree.JobSpec
+		wantMessages int
+	}{
+		{"", tree.JobSpec{Login: "ann", Name: "lr"}, 0},
+		{"", tree.JobSpec{Login: "bob", Name: "lr"}, 1},
+		{"", tree.JobSpec{Login: "ann", Name: "other"}, 1},
+		{"ann", tree.JobSpec{User: "ann", Login: "bob", Name: "lr"}, 0},
+		{"ann", tree.JobSpec{User: "bob", Login: "ann", Name: "lr"}, 1},
+	} {
+		l := newLab(t)
+		ended := tree.JobSpec{ID: 1, Project: "lab", User: c.user, Login: "ann", Name: "lr", Fields: tree.JobFields("").With(jobfield.Notify, "1")}
+		c.waiting.ID, c.waiting.Project = 2, "lab"
+		l.apply(tree.SubmitJob{Job: c.waiting}, tree.SubmitJob{Job: ended}, failed(ended))
+		if got := l.pass(3 * time.Minute); len(got) != c.wantMessages {
+			t.Errorf("%+v: got the messages %q, want %d", c, got, c.wantMessages)
+		}
+	}
+}
+
 func TestPrivateAndReplacedJobsAreNotReported(t *testing.T) {
 	l := newLab(t)
 	first := l.submit(1, "ann", "")

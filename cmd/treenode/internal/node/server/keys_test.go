@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -106,5 +107,25 @@ func TestKeyFileReload(t *testing.T) {
 	}
 	if strings.Contains(output(), base64.StdEncoding.EncodeToString([]byte("111111"))) {
 		t.Error("a key was told")
+	}
+}
+
+func TestEveryChangeOfTheKeyFileIsApplied(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "keys")
+	writeKeys(t, file, "k1")
+	k, err := openKeys(Config{EncryptionKeyFile: file, Logger: hclog.NewNullLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, names := range [][]string{{"k1", "k2"}, {"k2", "k1"}, {"k2", "k3"}, {"k2"}} {
+		writeKeys(t, file, names...)
+		want, err := atrest.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = k.reloader.Poll(true)
+		if got := k.ring.Keys(); err != nil || got.ActiveRef() != want.ActiveRef() || !slices.Equal(got.Refs(), want.Refs()) {
+			t.Errorf("got the keys %v and the error %v, want %v", got.Refs(), err, want.Refs())
+		}
 	}
 }
