@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/datacmd"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 )
 
 func dirEntries(t *testing.T, dir string) []string {
@@ -68,13 +69,32 @@ func TestBackup(t *testing.T) {
 		t.Errorf("left over: %q", names)
 	}
 
-	stream, said, code := run(t, "", "backup", "-", "--endpoint", n.URL)
-	if code != cmdutil.ExitOK || !strings.Contains(said, digest) {
-		t.Errorf("exit code %d, %s", code, said)
+	for _, format := range session.Formats {
+		stream, said, code := run(t, "", "backup", "-", "-o", format, "--endpoint", n.URL)
+		if code != cmdutil.ExitOK || !strings.Contains(said, digest) {
+			t.Errorf("-o %s: got exit code %d and %q on standard error, want success and the digest", format, code, said)
+		}
+		out, said, code = run(t, stream, "inspect", "-")
+		if code != cmdutil.ExitOK || said != "" || !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
+			t.Errorf("exit code %d\n%s%s", code, out, said)
+		}
 	}
-	out, said, code = run(t, stream, "inspect", "-")
-	if code != cmdutil.ExitOK || said != "" || !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
-		t.Errorf("exit code %d\n%s%s", code, out, said)
+}
+
+func TestBackupSparesAFileThatAppearsDuringTheDownload(t *testing.T) {
+	n := clienttest.New(t)
+	dir := t.TempDir()
+	path := filepath.Join(dir, "state.archive")
+	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if err := os.WriteFile(path, []byte("other"), 0o600); err != nil {
+			t.Error(err)
+		}
+		store.ServeHTTP(w, r)
+	})
+	fails(t, n, cmdutil.ExitUsage, "backup", path)
+	content, err := os.ReadFile(path)
+	if names := dirEntries(t, dir); string(content) != "other" || len(names) != 1 {
+		t.Errorf("got the files %q, the content %q and the error %v, want only the other file", names, content, err)
 	}
 }
 

@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -133,11 +138,7 @@ func TestCommandsEndExactlyWhatTheySelect(t *testing.T) {
 		{command: "cancel --below h1 --mine --yes", want: "b1 b7"},
 	} {
 		store := clienttest.New(t)
-		admin, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(admin.Close)
+		admin := directClient(t, store)
 		addEndables(t, store, admin)
 		callAs(store, "bob:lab", "admin")
 		out, errs, code := run(t, "", strings.Fields(c.command+" --endpoint "+store.URL)...)
@@ -149,6 +150,98 @@ func TestCommandsEndExactlyWhatTheySelect(t *testing.T) {
 		}
 		if code != c.code || !slices.Equal(ended, strings.Fields(c.want)) {
 			t.Errorf("%s: got exit code %d and the end of %q, want %d and %q\n%s%s", c.command, code, ended, c.code, c.want, out, errs)
+		}
+	}
+}
+
+// directClient returns an administrator's client that calls the store without a connection.
+func directClient(t *testing.T, store *clienttest.Store) *client.Client {
+	t.Helper()
+	c, err := client.New([]string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// storeWithClaims returns a store in which ann has the claims ids on the host h1. They end after forSeconds, unless that is 0.
+func storeWithClaims(t *testing.T, forSeconds int64, ids ...string) (*clienttest.Store, *client.Client) {
+	t.Helper()
+	store := clienttest.New(t)
+	admin := directClient(t, store)
+	_, err := admin.Populate(t.Context(), client.PopulateProvider{Name: "h1", Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range ids {
+		claim := endable{id: id, user: "ann", host: "h1", forSeconds: forSeconds}
+		if _, err := admin.Txn(t.Context(), wire.Txn{Ops: claim.ops(wire.JobSpec{})}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return store, admin
+}
+
+func TestReleaseAllContinuesPastAClaimThatHasEnded(t *testing.T) {
+	ids := []string{"a1000000", "a2000000", "a3000000"}
+	for _, ended := range ids {
+		store, admin := storeWithClaims(t, 3600, ids...)
+		var hasEnded atomic.Bool
+		store.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			if bytes.Contains(body, []byte(consumerOfID(ended))) && !hasEnded.Swap(true) { // just before its release
+				if _, err := admin.Release(t.Context(), consumerOfID(ended)); err != nil {
+					t.Error(err)
+				}
+			}
+			next.ServeHTTP(w, r)
+		})
+		out := succeed(t, store, "claim", "release", "--user", "ann")
+		if left := claims(t, store); left != 0 || !strings.Contains(out, "released 2 claims") {
+			t.Errorf("after the end of %s: got %d claims and %q, want the other two released", ended, left, out)
+		}
+	}
+}
+
+func TestDrainSparesAClaimMadeAfterTheConfirmation(t *testing.T) {
+	store, admin := storeWithClaims(t, 0, "a1000000", "a3000000")
+	late := endable{id: "a2000000", user: "ann", host: "h1"}
+	claimLate := sync.OnceFunc(func() {
+		_, uncordonErr := admin.Uncordon(t.Context(), "h1")
+		_, claimErr := admin.Txn(t.Context(), wire.Txn{Ops: late.ops(wire.JobSpec{})})
+		if err := errors.Join(uncordonErr, claimErr); err != nil {
+			t.Error(err)
+		}
+	})
+	store.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/unclaimed" { // the command has listed the claims
+			claimLate()
+		}
+		next.ServeHTTP(w, r)
+	})
+	fails(t, store, cmdutil.ExitFailure, "drain", "h1", "--release", "--yes", "--wait", "1ns")
+	if left, spared := claims(t, store), !late.isEnded(t, admin); left != 1 || !spared {
+		t.Errorf("got %d claims, and the late one among them: %t; want only that one", left, spared)
+	}
+}
+
+// A process that only a silent agent has reported may still run. It counts until a confirmed --release has waited for it.
+func TestDrainCountsTheProcessesOfASilentAgent(t *testing.T) {
+	store, _ := storeWithClaims(t, 0)
+	store.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/unclaimed" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(wire.UnclaimedAnswer{Unclaimed: []wire.Unclaimed{{Host: "h1", Holder: wire.StatusHolder{User: "eva", PID: 7}, Unconfirmed: true}}})
+	})
+	for flags, want := range map[string]int{"": cmdutil.ExitFailure, "--release": cmdutil.ExitUsage, "--release --yes": cmdutil.ExitOK} {
+		out, errs, code := run(t, "", strings.Fields("drain h1 --wait 1ns --endpoint "+store.URL+" "+flags)...)
+		if code != want || !strings.Contains(out, "eva") {
+			t.Errorf("drain %s: got exit code %d, want %d and the process of eva\n%s%s", flags, code, want, out, errs)
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -22,6 +24,25 @@ func TestLimitNamesJobsOutsideTheQueue(t *testing.T) {
 		got := strings.Join(strings.Fields(out), " ")
 		if !strings.Contains(got, c.want) || strings.Contains(got, "b0000002") {
 			t.Errorf("%s: got %q, want only %q", c.command, got, c.want)
+		}
+	}
+}
+
+func TestLimitCommandsApplyEveryArgument(t *testing.T) {
+	n := clienttest.New(t)
+	for _, c := range []struct{ command, want string }{
+		{"set --every-user VCPU=1,PGPU=2 DISK_GB=3 MEMORY_MB=4", "map[DISK_GB:3 MEMORY_MB:4 PGPU:2 VCPU:1]"},
+		{"set --every-user VCPU=5 PGPU=6", "map[DISK_GB:3 MEMORY_MB:4 PGPU:6 VCPU:5]"},
+		{"remove --every-user VCPU DISK_GB", "map[MEMORY_MB:4 PGPU:6]"},
+	} {
+		succeed(t, n, strings.Fields("limit "+c.command)...)
+		limits, err := directClient(t, n).UserLimits(t.Context(), "")
+		got := map[string]int64{}
+		for _, l := range limits {
+			got[l.ResourceClass] = l.Limit
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("limit %s: got %v and the error %v, want %s", c.command, got, err, c.want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/treenode/treenode/client"
@@ -80,4 +81,38 @@ func TestRemovalLocksOutFirstAndWaitsForJobs(t *testing.T) {
 	wantClaims("afterwards", bobs)
 	u.wantValid("the token of bob", bobToken, true)
 	u.wantValid("the token of the ann who was added while the jobs stopped", newToken, true)
+}
+
+// An administrator who removes themselves needs their rights until their jobs have stopped.
+func TestOwnRemovalLocksOutLast(t *testing.T) {
+	u, ctx := newUserStore(t), t.Context()
+	u.do(cmdutil.ExitOK, "user", "add", "bob", "--roles", "admin")
+	admin := directClient(t, u.Store)
+	if _, err := admin.Populate(ctx, wire.PopulateProvider{Name: "host", Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}); err != nil {
+		t.Fatal(err)
+	}
+	job := wire.JobSpec{ID: "a0000001", User: "olga"}
+	consumer := jobid.Submitted.Mark(jobid.Consumer(job.ID, ""))
+	u.do(cmdutil.ExitOK, "claim", "replace", consumer, "host:VCPU=1", "--user", job.User, "--for", "1h")
+	_, err := admin.Txn(ctx, wire.Txn{Ops: []wire.Op{
+		{Hold: &wire.HoldConsumer{Consumer: consumer, LeaseSeconds: 600}},
+		{StartJob: &wire.StartJob{Job: job, Consumer: consumer, Machine: "host"}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The job stops when the command first asks for its claim.
+	var stopped atomic.Bool
+	u.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == "/v1/consumers/"+consumer && !stopped.Swap(true) {
+			if _, err := admin.Release(ctx, consumer); err != nil {
+				t.Error(err)
+			}
+		}
+		u.handler.ServeHTTP(w, r)
+	})
+	u.do(cmdutil.ExitOK, "user", "remove", "olga", "--release")
+	if users := u.Node.View().Tree.NumUsers(); users != 1 || !stopped.Load() {
+		t.Errorf("got %d users and a wait for the job: %t, want only bob and a wait", users, stopped.Load())
+	}
 }

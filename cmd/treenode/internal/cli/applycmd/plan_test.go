@@ -2,7 +2,10 @@ package applycmd
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -122,6 +125,44 @@ func TestStepsMatchOneTransaction(t *testing.T) {
 				t.Errorf("at once:\n%s\n%s\nin steps:\n%s\n%s", diffs[0], farms[0], diffs[1], farms[1])
 			}
 		})
+	}
+}
+
+// A small case of TestStepsMatchOneTransaction, which also counts the preconditions that detect concurrent changes.
+func TestStepsKeepDefinitionsAndPreconditions(t *testing.T) {
+	created := site + hosts("site", 0, 6)
+	grown := strings.NewReplacer("VCPU: 8", "VCPU: 9", "PGPU: 1", "CUSTOM_GPU: 2", "pool", "other", "FAST", "SLOW").Replace(created)
+	var farms [2]string
+	var txns, preconditions [2]atomic.Int64
+	for i, limit := range []size{stepLimit, {manyOps, anyBytes}} {
+		limitSteps(t, limit)
+		store := clienttest.New(t)
+		mustApply(t, store.URL, created)
+		farms[i] = currentFarm(t, store.URL)
+		store.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost && !r.URL.Query().Has("dry_run") {
+				var txn wire.Txn
+				body, err := io.ReadAll(r.Body)
+				if err := errors.Join(err, json.Unmarshal(body, &txn)); err != nil {
+					t.Error(err)
+				}
+				txns[i].Add(1)
+				preconditions[i].Add(int64(len(txn.Preconditions)))
+				r.Body = io.NopCloser(bytes.NewReader(body))
+			}
+			next.ServeHTTP(w, r)
+		})
+		mustApply(t, store.URL, grown, "--prune", "--yes")
+		farms[i] += currentFarm(t, store.URL)
+	}
+	if got := txns[1].Load(); got < 2 {
+		t.Fatalf("got %d steps, want several", got)
+	}
+	if got, want := preconditions[1].Load(), preconditions[0].Load(); got != want || got == 0 {
+		t.Errorf("got %d preconditions in steps and %d in one transaction, want the same positive number", got, want)
+	}
+	if farms[1] != farms[0] {
+		t.Errorf("in steps: got\n%s\nwant\n%s", farms[1], farms[0])
 	}
 }
 

@@ -1,11 +1,17 @@
 package servecmd
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
+	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/treenode/treenode/cmd/treenode/internal/node/server"
+	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/policy"
 )
@@ -40,5 +46,25 @@ func TestMembersClaimByAuthMode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	}
+}
+
+func TestPlacementFlagsReachTheConfig(t *testing.T) {
+	var flags placementFlags
+	set := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	flags.add(set)
+	err := set.Parse(strings.Fields("--incomplete-project ml --incomplete-user eva --cors-origin https://a.example --searches-max 2 " +
+		"--compress-from 3 --candidates-max 4 --candidates-random --candidates-order breadth-first --candidates-prefer spread"))
+	var got server.Config
+	if err := errors.Join(err, flags.apply(&got, authTokens)); err != nil {
+		t.Fatal(err)
+	}
+	want := server.Config{Policy: got.Policy}
+	want.IncompleteProject, want.IncompleteUser = "ml", "eva"
+	want.CORSOrigins = []string{"https://a.example"}
+	want.SearchesMax, want.CompressFrom = 2, 3
+	want.Candidates = candidates.Options{MaxGenerated: 4, Random: true, Order: candidates.BreadthFirst, Prefer: candidates.Spread}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
