@@ -43,6 +43,7 @@ func PlacementQuery(q wire.Question) (wire.Question, error) {
 	parsed.After = q.After
 	parsed.Avoid = q.Avoid
 	parsed.GPUs = q.GPUs
+	parsed.Project = q.Project
 	if q.Limit != 0 {
 		parsed.Limit = q.Limit
 	}
