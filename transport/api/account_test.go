@@ -251,7 +251,10 @@ func (l laggingLab) Authenticate(r *http.Request) (auth.Identity, error) {
 }
 
 func TestReadShowsNoStateAfterChangeOfAccount(t *testing.T) {
-	for _, route := range []string{"GET /v1/providers", "GET /v1/status", "GET /v1/queue", "GET /v1/users"} {
+	for _, route := range []string{
+		"GET /v1/providers", "GET /v1/status", "GET /v1/queue", "GET /v1/users",
+		"GET /v1/providers?consistency=session&index=1", "GET /v1/providers?consistency=stale",
+	} {
 		for _, change := range accountChanges("max") {
 			l := newStoredLab(t)
 			l.s = newTestServer(t, l.node, Config{Auth: laggingLab{l, change.ops}})

@@ -83,3 +83,22 @@ func TestHeartbeatReportsOnlySamplesOfItsHost(t *testing.T) {
 			{Provider: l.uuidOf("box_gpu1"), MemoryMiB: 4, Utilization: 5, IdleSeconds: 60, WatchedSeconds: 60},
 		}})
 }
+
+// An agent that is not asked to watch reports no watched time, and then the idle limit never applies.
+func TestAgentIsAskedToWatchAnyIdleGPUWithALimit(t *testing.T) {
+	l := newStoredLab(t)
+	l.s.Node = &leaderRecorder{Node: l.node}
+	l.apply(tree.SetUserLimit{User: "ann", Class: tree.IdleClass, Amount: 3600})
+	l.txn(200, "ann", claimOp(1, "box_gpu0", oneGPU), holdOp(1, leased))
+	l.txn(200, "bob", claimOp(2, "box_gpu1", oneGPU), holdOp(2, leased))
+	for _, idle := range [][2]int{{0, 0}, {0, 1}, {1, 0}, {1, 1}} {
+		const sample = `{"provider": %q, "memory_mib": 0, "idle_seconds": %d}`
+		limited, unlimited := fmt.Sprintf(sample, l.uuidOf("box_gpu0"), idle[0]), fmt.Sprintf(sample, l.uuidOf("box_gpu1"), idle[1])
+		for _, gpus := range []string{limited + ", " + unlimited, unlimited + ", " + limited} {
+			text := l.want(200, "agent:box", "PUT /v1/providers/box/heartbeat", `{"every_seconds": 10, "usage": {"gpus": [`+gpus+`]}}`)
+			if got, want := decoded[wire.HeartbeatAnswer](t, text).Watch, idle[0] > 0; got != want {
+				t.Errorf("%s: got watch = %t, want %t", gpus, got, want)
+			}
+		}
+	}
+}

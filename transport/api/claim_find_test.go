@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,5 +65,16 @@ func TestClaimFoundByAnotherNode(t *testing.T) {
 	code, text := ask(first, "/v1/claims", find)
 	if code != http.StatusOK || !strings.Contains(other, `"chosen"`) || !strings.Contains(text, `"chosen"`) {
 		t.Errorf("by the other node: %s\nby the first: %d %s", other, code, text)
+	}
+}
+
+// A Placement query ignores cordons, but only for those who may claim a cordoned provider.
+func TestOnlyAdministratorsQueryFindsCordonedProvider(t *testing.T) {
+	l := newStoredLab(t)
+	l.apply(tree.CordonProvider{Provider: tree.ByName("box")})
+	const body = `{"find": {"question": {"query": "resources=VCPU:1", "below": %q}, "for_seconds": 600}}`
+	for token, status := range map[string]int{"olga": 200, "ann": 409, "bob": 409} {
+		l.want(status, token, "POST /v1/claims", fmt.Sprintf(body, "box"))
+		l.want(200, token, "POST /v1/claims", fmt.Sprintf(body, "other"))
 	}
 }

@@ -3,11 +3,13 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // newOwnersLab returns a lab with these claims, of which only 4 and 5 have no end:
@@ -111,5 +113,24 @@ func TestUserReadsOnlyHistoryOfOwnClaims(t *testing.T) {
 	}
 	if got, want := claimsIn(t, l.want(200, "ann", "GET /v1/history?of="+claimID(4), ""), "records"), "4"; got != want {
 		t.Errorf("got records about the claims %q, want only %q", got, want)
+	}
+}
+
+func TestMemberSeesOnlyTheIDsOfProcessesBesideAClaim(t *testing.T) {
+	l := newStoredLab(t)
+	l.txn(200, "bob", claimOp(1, "box_gpu0", oneGPU), holdOp(1, leased))
+	report := tree.SetUnclaimed{Host: tree.ByName("box")}
+	for i, gpu := range []string{"box_gpu0", "box_gpu1", "box_gpu0", "box_gpu0"} {
+		report.Uses = append(report.Uses, tree.UnclaimedUse{PID: uint32(i + 1), User: "eve", Command: "train", Providers: []tree.UUID{l.uuidOf(gpu)}})
+	}
+	l.apply(report)
+	for token, want := range map[string][]string{"bob": {"1//", "3//", "4//"}, "olga": {"1/eve/train", "3/eve/train", "4/eve/train"}} {
+		var got []string
+		for _, u := range decoded[wire.HoldAnswer](t, l.want(200, token, "GET /v1/consumers/"+claimID(1)+"/hold", "")).Unclaimed {
+			got = append(got, fmt.Sprintf("%d/%s/%s", u.Holder.PID, u.Holder.User, u.Holder.Command))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got the processes %q, want %q", token, got, want)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/storetest"
@@ -16,7 +17,7 @@ import (
 type leaseRecorder struct {
 	*storetest.Node
 	leases []cluster.Lease
-	stops  int
+	stops  []cluster.JobStop
 }
 
 func (n *leaseRecorder) RenewAs(ctx context.Context, leases []cluster.Lease) (cluster.Renewed, error) {
@@ -26,7 +27,7 @@ func (n *leaseRecorder) RenewAs(ctx context.Context, leases []cluster.Lease) (cl
 
 func (n *leaseRecorder) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
 	if req.Stop != nil {
-		n.stops++
+		n.stops = append(n.stops, *req.Stop)
 	}
 	return cluster.LiveResponse{}, nil
 }
@@ -58,13 +59,42 @@ func TestOnlyOwnLeasesReachTheLeader(t *testing.T) {
 	}
 }
 
+// The holder 0 turns off the comparison for its own claim only.
+func TestRenewalMayNameOnlySomeHolders(t *testing.T) {
+	l, node := newLeaseLab(t)
+	for _, holders := range [][2]uint64{{0, 7}, {7, 0}, {0, 0}} {
+		l.want(200, "ann", "POST /v1/holds/renew", fmt.Sprintf(`{"consumers": [%q, %q], "holders": [%d, %d]}`, claimID(1), claimID(2), holders[0], holders[1]))
+		want := []cluster.Lease{{Consumer: claimUUID(1), Holder: holders[0]}, {Consumer: claimUUID(2), Holder: holders[1]}}
+		if !slices.Equal(node.leases, want) {
+			t.Errorf("got the renewals %v, want %v", node.leases, want)
+		}
+	}
+}
+
 func TestStopIsReportedOnlyForOwnClaim(t *testing.T) {
 	l, node := newLeaseLab(t)
 	for n, status := range map[int]int{1: 200, 3: 404, 4: 404} {
 		l.want(status, "ann", "POST /v1/holds/stops", fmt.Sprintf(`{"consumer": %q, "stop": {"host": "box", "pid": 7, "in_millis": 1000}}`, claimID(n)))
 	}
-	if node.stops != 1 {
-		t.Errorf("got %d reports at the leader, want 1", node.stops)
+	if len(node.stops) != 1 {
+		t.Errorf("got %d reports at the leader, want 1", len(node.stops))
+	}
+}
+
+func TestStopReachesTheLeaderAsReported(t *testing.T) {
+	l, node := newLeaseLab(t)
+	var want []cluster.JobStop
+	for _, beforeEnd := range []bool{false, true} {
+		for _, withdrawn := range []bool{false, true} {
+			l.want(200, "ann", "POST /v1/holds/stops", fmt.Sprintf(`{"consumer": %q,
+				"stop": {"host": "box", "pid": 7, "command": "train", "in_millis": 1500, "before_end": %t, "withdrawn": %t}}`, claimID(2), beforeEnd, withdrawn))
+			want = append(want, cluster.JobStop{
+				Consumer: claimUUID(2), Host: "box", PID: 7, Command: "train", In: 1500 * time.Millisecond, BeforeEnd: beforeEnd, Withdrawn: withdrawn,
+			})
+		}
+	}
+	if !slices.Equal(node.stops, want) {
+		t.Errorf("got the reports %+v at the leader, want %+v", node.stops, want)
 	}
 }
 

@@ -44,6 +44,32 @@ func TestFailingGPUIsAvoided(t *testing.T) {
 	wantAvoided("ann", "job=lr", "")
 }
 
+// A dismissed failure no longer counts, but a dismissed success still shows that its machine works.
+func TestDismissalRemovesOnlyFailuresFromAStreak(t *testing.T) {
+	const failed, done, timeout = tree.JobFailed, tree.JobDone, tree.JobTimeout
+	for _, c := range []struct {
+		third     tree.JobState
+		dismissed []tree.JobID
+		avoided   int
+	}{{failed, []tree.JobID{3}, 1}, {failed, []tree.JobID{1, 3}, 0}, {done, []tree.JobID{3}, 0}, {timeout, []tree.JobID{3}, 0}} {
+		l := newJobLab(t)
+		for i, state := range []tree.JobState{failed, failed, c.third, failed} {
+			n := tree.JobID(i + 1)
+			l.start(n, "lr", "box_NUMA0")
+			end := endedJob(n, "lr", state, 0)
+			if state == failed {
+				end.ExitCode = 1
+			}
+			l.apply(end, tree.Release{Consumers: []tree.UUID{submittedClaim(n)}})
+		}
+		l.start(5, "lr", "other")
+		l.apply(tree.DismissJobs{Jobs: c.dismissed})
+		if got := l.list("ann", "job=lr").Avoided; len(got) != c.avoided {
+			t.Errorf("the third job is %v, and %v are dismissed: got %+v as avoided, want %d machines", c.third, c.dismissed, got, c.avoided)
+		}
+	}
+}
+
 func TestOutOfTouchJobCountsForMaxRunningUntilItsEnd(t *testing.T) {
 	l := newJobLab(t)
 	box, _ := l.View().Tree.Find(tree.ByName("box"))

@@ -70,7 +70,14 @@ func TestOnlyRequeueKeepsTheNextPart(t *testing.T) {
 		l.startInParts(1)
 		l.start(2, "", "other")
 		l.startInParts(3)
+		waiting := jobSpec(4, "") // it has no running part to stop, so it is canceled
+		waiting.Fields = waiting.Fields.With(jobfield.MaxParts, "2").With(jobfield.Part, "1")
+		l.apply(tree.SubmitJob{Job: waiting})
+		l.enqueue(4)
 		l.want(200, "ann", "POST /v1/jobs/cancel", fmt.Sprintf(`{"mine": true, "requeue": %t}`, requeue))
+		if j, _ := l.View().Tree.Job(4); j.State != tree.JobCanceled || len(l.queue) != 0 {
+			t.Errorf("the waiting job with requeue = %t: got the state %v and the queue %v, want it canceled and the queue empty", requeue, j.State, l.queue)
+		}
 		for n, want := range map[tree.JobID]bool{1: requeue, 2: false, 3: requeue} {
 			j, _ := l.View().Tree.Job(n)
 			if by := l.View().Tree.CanceledBy(j.Consumer); j.Interrupted() != want || by != "ann" {

@@ -163,6 +163,8 @@ func TestConflictsAtApply(t *testing.T) {
 	claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "q", User: "v", Allocations: []tree.AllocationOf{
 		{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 1},
 	}}}}
+	const reshapeBoth = `{"inventories":{"` + uuid1 + `":{"resource_provider_generation":1,"inventories":{}},"` +
+		uuid2 + `":{"resource_provider_generation":0,"inventories":{}}},"allocations":{}}`
 	for _, c := range []struct {
 		name, method, path, body string
 		meanwhile                tree.Op
@@ -173,6 +175,8 @@ func TestConflictsAtApply(t *testing.T) {
 		{"aggregates", "PUT", "/resource_providers/" + uuid1 + "/aggregates", `{"resource_provider_generation":1,"aggregates":["` + uuid2 + `"]}`, bump(uuid1)},
 		{"allocations", "PUT", "/allocations/" + uuid3, `{"allocations":{"` + uuid1 + `":{"resources":{"VCPU":1}}},"project_id":"p","user_id":"u","consumer_generation":null,"consumer_type":"T"}`, claim},
 		{"reshaper", "POST", "/reshaper", `{"inventories":{"` + uuid1 + `":{"resource_provider_generation":1,"inventories":{}}},"allocations":{}}`, bump(uuid1)},
+		{"first provider of a reshape", "POST", "/reshaper", reshapeBoth, bump(uuid1)},
+		{"last provider of a reshape", "POST", "/reshaper", reshapeBoth, bump(uuid2)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			node := storetest.New()
@@ -180,6 +184,8 @@ func TestConflictsAtApply(t *testing.T) {
 			r, body := send(t, "POST", url+"/resource_providers", "1.39", `{"name":"a","uuid":"`+uuid1+`"}`)
 			wantStatus(t, 200, r, body)
 			r, body = send(t, "PUT", url+"/resource_providers/"+uuid1+"/inventories", "1.39", `{"resource_provider_generation":0,"inventories":{"VCPU":{"total":4}}}`)
+			wantStatus(t, 200, r, body)
+			r, body = send(t, "POST", url+"/resource_providers", "1.39", `{"name":"b","uuid":"`+uuid2+`"}`)
 			wantStatus(t, 200, r, body)
 			node.BeforeNext(func(cmd fsm.Command) {
 				other := fsm.Command{RequestID: cmd.RequestID, Txn: tree.Txn{Ops: []tree.Op{c.meanwhile}}}

@@ -3,6 +3,7 @@ package placement
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -137,5 +138,38 @@ func TestOnlyAnUnchangedLeaseOutlastsAWrite(t *testing.T) {
 				propose(t, node, tree.Release{Consumers: []tree.UUID{id(uuid3)}})
 			}
 		}
+	}
+}
+
+func TestWriteOfSeveralClaimsClearsEveryHold(t *testing.T) {
+	node := storetest.New()
+	url := serve(t, node, Config{Policy: legacyPolicy(t)})
+	provider, _ := tree.ParseUUID(uuid1)
+	inventory := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}}
+	propose(t, node, tree.Populate{Providers: []tree.PopulateProvider{{NewUUID: provider, Name: "a", Inventories: &inventory}}})
+	consumers := []tree.UUID{{1}, {2}, {3}}
+	for _, path := range []string{"/allocations", "/reshaper"} {
+		var parts []string
+		for _, id := range consumers {
+			allocations := []tree.AllocationOf{{Provider: tree.ByName("a"), Class: "VCPU", Amount: 1}}
+			propose(t, node, tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "p", User: "u", Allocations: allocations}}},
+				tree.SetHold{Consumer: id, Lease: 30})
+			c, _ := node.View().Tree.FindConsumer(id)
+			parts = append(parts, fmt.Sprintf(`%q:{"allocations":{%q:{"resources":{"VCPU":2}}},"project_id":"p","user_id":"u","consumer_generation":%d,"consumer_type":"T"}`,
+				id, uuid1, c.Generation()))
+		}
+		body := "{" + strings.Join(parts, ",") + "}"
+		if path == "/reshaper" {
+			p, _ := node.View().Tree.Find(tree.ByName("a"))
+			body = fmt.Sprintf(`{"inventories":{%q:{"resource_provider_generation":%d,"inventories":{"VCPU":{"total":8}}}},"allocations":%s}`, uuid1, p.Generation(), body)
+		}
+		r, text := send(t, "POST", url+path, "1.39", body)
+		wantStatus(t, 204, r, text)
+		for _, id := range consumers {
+			if hold, ends := node.View().Tree.HoldOf(id); ends {
+				t.Errorf("%s: claim %s has the end %+v, want none", path, id, hold)
+			}
+		}
+		propose(t, node, tree.Release{Consumers: consumers})
 	}
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -77,6 +79,52 @@ func TestMovedProviderTakesItsSubtreeAlong(t *testing.T) {
 					t.Errorf("move to %s, with %s: got the written %q and the removed %q, want %q and %q", move.parent, filter, written, removed, want.written, want.removed)
 				}
 			}
+		}
+	})
+}
+
+// The hub finds a watch by any of a claim's allocations, also if a change touches no provider.
+func TestChangeOfClaimReachesWatchOfEveryAllocation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const consumer = "0a3e3a52-0000-4000-8000-000000000001"
+		node := newNode()
+		s := newTestServer(t, node, testConfig{Ending: make(chan struct{})})
+		write := func(method, path, body string) {
+			if status, text := doRequest(t, s, method, path, body); status != 200 {
+				t.Fatalf("%s %s: got %d %s, want 200", method, path, status, text)
+			}
+			synctest.Wait()
+		}
+		write("POST", "/v1/populate", `{"providers": [{"name": "rack"}, {"name": "unused"},
+			{"name": "a", "inventories": {"VCPU": {"total": 1}}}, {"name": "b", "parent": "rack", "inventories": {"VCPU": {"total": 1}}}]}`)
+		want := map[string]int{
+			"below=a": 2, "below=b": 2, "project=web": 2, "project=db": 0, "consumer=" + consumer: 2,
+			// Only a mirror of consumers hears of the new end.
+			"below=a&mirror=consumers": 3, "below=b&mirror=consumers": 3, "below=rack&mirror=consumers": 3, "below=unused&mirror=consumers": 0,
+		}
+		var readers []*watchClient
+		for query := range want {
+			readers = append(readers, startWatch(t, s, query))
+		}
+		synctest.Wait()
+		id, _ := tree.ParseUUID(consumer)
+		claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "web", Allocations: []tree.AllocationOf{
+			{Provider: tree.ByName("a"), Class: "VCPU", Amount: 1}, {Provider: tree.ByName("b"), Class: "VCPU", Amount: 1},
+		}}}}
+		requestID, _ := node.RequestID()
+		txn := tree.Txn{Ops: []tree.Op{claim, tree.SetHold{Consumer: id, For: 60e6}}}
+		if r, err := node.Propose(t.Context(), fsm.Command{RequestID: requestID, Txn: txn}); err != nil || r.Refused != nil {
+			t.Fatalf("the claim: got %v, %v, want success", r.Refused, err)
+		}
+		write("PUT", "/v1/consumers/"+consumer+"/hold", `{"for_seconds": 3600}`)
+		write("DELETE", "/v1/consumers/"+consumer, "")
+		time.Sleep(progressInterval) // fake time of the synctest bubble
+		synctest.Wait()
+		for _, r := range readers {
+			if _, changes := r.read(t); len(changes) != want[r.query] {
+				t.Errorf("%s: got the changes %q, want %d", r.query, changes, want[r.query])
+			}
+			r.leave()
 		}
 	})
 }
