@@ -21,6 +21,7 @@ func TestIdleTime(t *testing.T) {
 		{"a forgotten notebook", []reading{notebook, notebook, notebook}, 2},
 		{"a little work", []reading{notebook, {Processes: python, UsedMiB: 9000, Utilization: 1}, notebook, notebook}, 1},
 		{"work between readings", []reading{notebook, notebook, {Processes: python, UsedMiB: 9500}}, 0},
+		{"memory freed between readings", []reading{notebook, notebook, {Processes: python, UsedMiB: 8999}}, 0},
 		{"only a desktop", []reading{{UsedMiB: 400, Utilization: 3}, {UsedMiB: 450, Utilization: 5}}, 1},
 		{"a hidden process", []reading{{Utilization: 90}, {Utilization: 90}}, 0},
 		{"an empty MIG instance", []reading{{UsedMiB: 13, Utilization: -1}, {UsedMiB: 13, Utilization: -1}}, 1},

@@ -22,6 +22,13 @@ func TestCommandGetsTheGPUsOfItsJob(t *testing.T) {
 		{nvidia, `docker run --gpus all,"capabilities=compute,video" img`, `docker run --gpus "device=GPU-a,GPU-b","capabilities=compute,video" ` + variables + label + "img"},
 		{nvidia, "docker run --device nvidia.com/gpu=all img", "docker run --device nvidia.com/gpu=GPU-a --device nvidia.com/gpu=GPU-b " + variables + label + "img"},
 		{nvidia, "docker run --privileged img", "docker run --privileged " + strings.Replace(added, "0,1", "GPU-a,GPU-b", 1) + "img"},
+		{
+			nvidia, "docker run --privileged --device nvidia.com/gpu=all img",
+			"docker run --privileged --device nvidia.com/gpu=GPU-a --device nvidia.com/gpu=GPU-b " + strings.Replace(variables, "0,1", "GPU-a,GPU-b", 1) + label + "img",
+		},
+		{nvidia, "docker run --privileged=false img", "docker run --privileged=false " + added + "img"},
+		{nvidia, "docker run --gpus driver=nvidia,all,capabilities=video img", `docker run --gpus "device=GPU-a,GPU-b",driver=nvidia,capabilities=video ` + variables + label + "img"},
+		{nvidia + " TREENODE_JOB_ID=a TREENODE_PART=2", "docker run img", "docker run " + gpus + variables + "--env TREENODE_JOB_ID=a --env TREENODE_PART=2 " + label + "img"},
 		{nvidia, "docker run -e HF_TOKEN=abc img", "docker run -e HF_TOKEN=abc " + added + "img"},
 		{nvidia + " TREENODE_PART=2", "docker run img", "docker run " + gpus + variables + "--env TREENODE_PART=2 " + label + "img"},
 		{

@@ -1,6 +1,7 @@
 package devicelock
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,11 +64,14 @@ func TestClaimedLocks(t *testing.T) {
 	}
 	p := wire.Provider{UUID: hostUUID, Inventories: map[string]wire.InventoryUsage{
 		"PGPU": inventory(1, 4), "VCPU": inventory(8, 16), "MEMORY_MB": inventory(900, 800), "CUSTOM_PORT": inventory(9, 9),
+		"PCPU": inventory(4, 4), "DISK_GB": inventory(50, 50),
 	}}
-	got := Claimed{p, map[string]int64{"PGPU": 1, "VCPU": 2, "CUSTOM_PORT": 1}}.Locks("ann")
+	got := Claimed{p, map[string]int64{"PGPU": 1, "VCPU": 2, "MEMORY_MB": 300, "DISK_GB": 5, "CUSTOM_PORT": 1}}.Locks("ann")
 	want := []Device{
 		{Provider: hostUUID, Claim: "ann", Amount: 1, Capacity: 4},
 		{Provider: hostUUID, Claim: "ann", Class: "VCPU", Amount: 2, Capacity: 16},
+		{Provider: hostUUID, Claim: "ann", Class: "MEMORY_MB", Amount: 300, Capacity: 800},
+		{Provider: hostUUID, Claim: "ann", Class: "DISK_GB", Amount: 5, Capacity: 50},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -104,4 +108,20 @@ func TestAmountAboveTheCapacityIsLockedOnlyAlone(t *testing.T) {
 	small.Unlock()
 	wantLocked(t, d, cpus("large", 5), true)
 	wantLocked(t, d, cpus("small", 1), false)
+}
+
+// The kernel reports any one lock of a range, and which one depends on the order of the locks.
+func TestAmountsAreCountedInAnyOrderOfLocking(t *testing.T) {
+	t.Parallel()
+	claims := []string{"ann", "bob", "eva", "max", "zoe"}
+	slices.SortFunc(claims, func(a, b string) int { return cmp.Compare(cellOf(a), cellOf(b)) })
+	for _, order := range [][]int{{0, 1, 2, 3, 4}, {4, 3, 2, 1, 0}, {2, 1, 3, 0, 4}, {2, 3, 1, 4, 0}, {3, 2, 1, 0, 4}} {
+		d := newDir(t)
+		for n, i := range order {
+			cpus := Device{Provider: hostUUID, Claim: claims[i], Class: "VCPU", Amount: 1, Capacity: int64(n)}
+			wantLocked(t, d, cpus, n == 0)
+			cpus.Capacity++
+			wantLocked(t, d, cpus, true)
+		}
+	}
 }

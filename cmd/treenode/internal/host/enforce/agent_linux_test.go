@@ -61,6 +61,26 @@ func TestAgentRejects(t *testing.T) {
 	}
 }
 
+func TestOnlyOpenRequestsCountTowardsTheLimitOfTheirUser(t *testing.T) {
+	a, uid := startAgent(t), uint32(os.Getuid())
+	wantBusy := func(op guard.Op, want bool) {
+		t.Helper()
+		resp, err := guard.Call[response](t.Context(), SocketPath(a.RunDir), request{Op: op})
+		if err != nil || resp.Busy != want {
+			t.Fatalf("%s: got %+v, %v; want busy = %t", op, resp, err, want)
+		}
+	}
+	a.countRequests(uid+1, MaxRequestsPerUser)
+	a.countRequests(uid, MaxRequestsPerUser-1)
+	for range 2 {
+		wantBusy(guard.OpStatus, false)
+		wantBusy("unknown", false)
+		a.countRequests(uid, 1)
+		wantBusy(guard.OpStatus, true)
+		a.countRequests(uid, -1)
+	}
+}
+
 func TestQueryDriverHidesArguments(t *testing.T) {
 	a := startAgent(t)
 	report, err := (&Job{RunDir: a.RunDir}).QueryDriver(t.Context())

@@ -127,6 +127,8 @@ func TestCheckNVIDIA(t *testing.T) {
 	expect(busy, Auto, "card is in use without a claim by ")
 	busy.Inventories["PGPU"] = wire.InventoryUsage{Inventory: wire.Inventory{Total: 1}, Capacity: 2}
 	expect(busy, Auto, "CUDA=MIG-x") // the process may be another job's
+	busy.Amounts["PGPU"] = 2
+	expect(busy, Auto, "card is in use without a claim by ") // no share is left for another job
 
 	fake.Fail("Failed to initialize NVML: Unknown Error")
 	expect(mine, Auto, "CUDA=GPU-b")
