@@ -211,3 +211,32 @@ func TestFleetFollowsMachinesThatJoinAndLeave(t *testing.T) {
 		}
 	})
 }
+
+func TestPruneRemovesAMachineAtAnyPosition(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		present := []Machine{{Name: "gpu-1", UUID: localUUID}, {Name: "gpu-2", UUID: remoteUUID}}
+		removed := Machine{Name: "gpu-3", UUID: "00000000-0000-4000-8000-000000000003"}
+		for i := range len(present) + 1 {
+			f := l.newJob("work")
+			f.Init(t.Context(), slices.Insert(slices.Clone(present), i, removed))
+			if pruned := f.Prune(t.Context()); !pruned || len(f.all()) != len(present) || f.named(removed.Name) != nil {
+				t.Errorf("position %d: got %t and the machines %v, want true and %v", i, pruned, f.all(), present)
+			}
+		}
+	})
+}
+
+// The job was submitted before gpu-2 joined. Only a share of a pool can be used from another machine.
+func TestJobStartsOnTheNewMachineOfItsClaim(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		for class, want := range map[string]string{"PGPU": "gpu-2", "VGPU": "gpu-2", "VCPU": "gpu-2", "MEMORY_MB": "gpu-2", "DISK_GB": "gpu-1"} {
+			f := l.newJob("work")
+			f.Init(t.Context(), []Machine{{Name: "gpu-1", UUID: localUUID}})
+			claim := client.ClaimDetails{Machines: map[string]string{"part": "gpu-2"}}
+			claim.Hold.Allocations = []wire.ChosenAllocation{{Provider: "part", Resources: map[string]int64{class: 1}}}
+			if m, err := f.machineOf(t.Context(), claim); err != nil || m.Name != want {
+				t.Errorf("%s: got the machine %+v and the error %v, want %s", class, m, err, want)
+			}
+		}
+	})
+}

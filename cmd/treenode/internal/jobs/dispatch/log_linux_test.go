@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // The waiter and all runs of a requeued job write to one file.
@@ -32,5 +34,28 @@ func TestEveryWriterAppendsToTheLog(t *testing.T) {
 	want := regexp.MustCompile(`^unfinished line\n(?s:.*)run 0\noutput\nerror\n(?s:.*)run 1\noutput\nerror\n`)
 	if got, err := os.ReadFile(string(log)); err != nil || !want.Match(got) {
 		t.Errorf("got the log %q and the error %v, want a match of %s", got, err, want)
+	}
+}
+
+func TestMachineIsLeftOutIfItCannotWriteTheLog(t *testing.T) {
+	const readOnly = "/proc/self" // even for root
+	if unix.Access(readOnly, unix.W_OK) == nil {
+		t.Skip("the kernel reports " + readOnly + " as writable")
+	}
+	for _, c := range []struct {
+		log                 string
+		createsLog, leftOut bool
+	}{
+		{readOnly, false, true},
+		{readOnly + "/log", false, false}, // the waiter creates it
+		{readOnly + "/log", true, true},
+		{readOnly + "/new/logs/log", true, true},
+		{t.TempDir() + "/new/logs/log", true, false},
+		{os.DevNull, true, false},
+	} {
+		a := &access{Log: []byte(c.log)}
+		if got := a.checkLog(c.createsLog); (got != "") != c.leftOut {
+			t.Errorf("%s, createsLog=%t: got the problem %q, want a problem: %t", c.log, c.createsLog, got, c.leftOut)
+		}
 	}
 }

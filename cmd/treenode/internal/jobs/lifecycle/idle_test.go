@@ -34,13 +34,18 @@ func (b *box) read(percent int, usedMiB int64, pause time.Duration) {
 func TestRecordHasGPUUse(t *testing.T) {
 	for name, c := range map[string]struct {
 		percents []int
+		shared   bool
 		want     *client.JobGPUUse
 	}{
 		"no reading":    {},
-		"some readings": {[]int{0, 90, -1, 60}, &client.JobGPUUse{MeanUtilization: 50, PeakMemoryMiB: 900}},
+		"some readings": {percents: []int{0, 90, -1, 60}, want: &client.JobGPUUse{MeanUtilization: 50, PeakMemoryMiB: 900}},
+		"shared GPU":    {percents: []int{90}, shared: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, b *box) {
+				if c.shared {
+					b.must(b.admin.PutInventories(t.Context(), gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1, AllocationRatio: 2}}))
+				}
 				b.read(100, 70_000, time.Second) // this reading belongs to the previous job
 				j := b.start(nil).awaitState(Running)
 				time.Sleep(2 * useInterval)
@@ -106,6 +111,9 @@ func TestIdleStopHasItsOwnCause(t *testing.T) {
 		j.wantEnd(process.CodeExpired)
 		if j.result.Cause != process.Idle {
 			t.Errorf("got the cause %d, want %d", j.result.Cause, process.Idle)
+		}
+		if got := j.killed.Sub(j.terminated); got != 20*time.Second {
+			t.Errorf("got a grace period of %v, want 20s", got)
 		}
 	})
 }

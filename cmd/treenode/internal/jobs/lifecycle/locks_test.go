@@ -134,9 +134,11 @@ func TestJobOnExistingClaimNeverStartsWithoutItsLock(t *testing.T) {
 
 // Without locks, only this check keeps a second command off the GPU.
 func TestCommandDoesNotStartOnClaimOfRunningJob(t *testing.T) {
-	simulate(t, func(_ *testing.T, b *box) {
-		b.noLocks = true
-		b.start(func(s *runArgs) { s.Request.Name = "train" }).awaitState(Running)
-		b.start(func(s *runArgs) { s.Claim = "train" }).wantNoStart()
-	})
+	for _, limit := range []time.Duration{0, time.Minute} {
+		simulate(t, func(_ *testing.T, b *box) {
+			b.noLocks = true
+			b.start(func(s *runArgs) { s.Request.Name, s.For = "train", limit }).awaitState(Running)
+			b.start(func(s *runArgs) { s.Claim = "train" }).wantNoStart()
+		})
+	}
 }

@@ -1,17 +1,22 @@
 package lifecycle
 
 import (
+	"context"
 	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -222,4 +227,42 @@ func TestNestedJobFailsOnceItsWaitBecomesHopeless(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAttachedJobDoesNotWaitForItsOuterJob(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.start(named("outer")).awaitState(Running)
+		o := AttachedOptions{Description: dispatchOptions(jobid.New(), nil).Description, Fleet: new(testSubmission), Outer: []string{b.consumer("outer")}}
+		o.Wait = time.Second
+		inner := b.call(func(ctx context.Context, c *client.Client, _ Machine, events Events) (process.Result, error) {
+			return process.Result{}, DispatchAttached(ctx, c, o, events)
+		})
+		<-inner.done
+		if !errors.Is(inner.err, ErrNestedWait) {
+			t.Errorf("got %v, want %v", inner.err, ErrNestedWait)
+		}
+	})
+}
+
+func TestCommandIsToldOfAllItsOuterJobs(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.noLocks = true
+		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 4}}))
+		var outer []string
+		env := []string{process.OuterVariable + "=stale"}
+		for _, name := range []string{"first", "second", "third", "fourth"} {
+			j := b.start(func(s *runArgs) {
+				s.Outer, s.Env, s.Request.Name = slices.Clone(outer), env, name
+				s.Request.Question.Groups = []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}
+			}).awaitState(Running)
+			env = j.env
+			if got, want := process.Getenv(env, process.OuterVariable), strings.Join(outer, ","); got != want {
+				t.Errorf("%s job: got the outer jobs %q, want %q", name, got, want)
+			}
+			outer = append(outer, b.consumer(name))
+			if got, want := process.Getenv(env, process.ConsumerVariable), b.consumer(name); got != want {
+				t.Errorf("%s job: got the claim %q, want %q", name, got, want)
+			}
+		}
+	})
 }

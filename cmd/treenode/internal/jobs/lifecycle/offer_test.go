@@ -80,6 +80,26 @@ func TestOfferWithoutReplyIsSettledAfterOutage(t *testing.T) {
 	}
 }
 
+func TestRevocationWaitsOnlyForAReplaceableToken(t *testing.T) {
+	for _, r := range []role{dispatching, dispatchingAttached} {
+		for fixed, want := range map[bool]error{false: nil, true: ErrMayHaveStarted} {
+			simulate(t, func(_ *testing.T, b *box) {
+				s := &testSubmission{box: b, id: jobid.New(), offers: make(chan OfferedJob, 1), replies: make(chan error, 1)}
+				options := dispatchOptions(s.id, s)
+				options.Recorded, options.FixedToken = true, fixed
+				s.waiter = b.dispatchAs(r, options).awaitState(Offering)
+				o := &orphan{testSubmission: s, offer: <-s.offers}
+				o.deliver().awaitState(Running)
+				b.store.Always(clienttest.Refuse(wire.CodeUnauthenticated))
+				o.replies <- errNoReply
+				time.Sleep(revokeTimeout)
+				b.store.Always(nil)
+				o.wantNoOffer(want)
+			})
+		}
+	}
+}
+
 func TestOfferThatCannotBeRevokedIsTheLast(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeConsumerNotFound, wire.CodeClusterMismatch, wire.CodeForbidden, wire.CodeInvalid} {
 		t.Run(string(code), func(t *testing.T) {

@@ -210,22 +210,39 @@ func TestCanceledJobIsRefusedAtTakeover(t *testing.T) {
 	})
 }
 
-// restore replaces the cluster by one from a backup that has the machine, and no jobs.
-func (b *box) restore() {
+// restore replaces the cluster by one from a backup that has the machine, and no jobs. It returns the new store.
+func (b *box) restore() *clienttest.Store {
 	restored := &box{t: b.t, store: clienttest.InMemory()}
 	restored.store.Node.Cluster = "restored"
 	restored.admin = restored.connect()
 	restored.addMachine()
 	b.admin = restored.admin
 	b.store.Always(func(_ http.Handler, w http.ResponseWriter, r *http.Request) { restored.store.ServeHTTP(w, r) })
+	return restored.store
 }
 
 func TestRestoreRecreatesRecordOfRunningJob(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
 		s := b.submit("")
 		j := s.accept()
-		b.restore()
+		// The first two responses are those for a job that has not got its claim back yet.
+		failures := make(chan wire.Code, 3)
+		failures <- wire.CodeConsumerNotFound
+		failures <- wire.CodeForbidden
+		failures <- wire.CodeNotReady
+		b.restore().Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body) // the body is in memory
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			if bytes.Contains(body, []byte(`"start_job"`)) && len(failures) > 0 {
+				clienttest.Refuse(<-failures)(store, w, r)
+			} else {
+				store.ServeHTTP(w, r)
+			}
+		})
 		time.Sleep(time.Minute)
+		if len(failures) > 0 {
+			t.Errorf("got %d unused failures, want an attempt to record the start after each", len(failures))
+		}
 		if got := b.wantRecord(s.id, wire.JobRunning, -1); got.Log != testLog { // only a record has the log's path
 			t.Errorf("got the log %q, want %s", got.Log, testLog)
 		}

@@ -108,7 +108,7 @@ func (b *box) dispatchAs(r role, o DispatchOptions) *testJob {
 		return b.dispatch(o)
 	}
 	return b.call(func(ctx context.Context, c *client.Client, _ Machine, events Events) (process.Result, error) {
-		return process.Result{}, DispatchAttached(ctx, c, AttachedOptions{Description: o.Description, Fleet: o.Fleet, Deliver: o.Deliver, Recorded: o.Recorded}, events)
+		return process.Result{}, DispatchAttached(ctx, c, AttachedOptions{Description: o.Description, Fleet: o.Fleet, Deliver: o.Deliver, Recorded: o.Recorded, FixedToken: o.FixedToken}, events)
 	})
 }
 
