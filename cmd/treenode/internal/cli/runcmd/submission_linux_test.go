@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
@@ -29,11 +30,16 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-const deskUUID, otherUUID = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
+const (
+	deskUUID  = "00000000-0000-4000-8000-000000000001"
+	otherUUID = "00000000-0000-4000-8000-000000000002"
+	spareUUID = "00000000-0000-4000-8000-000000000003"
+)
 
 func TestMain(m *testing.M) {
 	if os.Args[0] == process.WaiterName { // otherwise this process would run the tests again
@@ -43,7 +49,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// desk is a user's home, and a store with the machines desk and other.
+// desk is a user's home, and a store with the machines desk, other and spare.
 type desk struct {
 	t      *testing.T
 	store  *clienttest.Store
@@ -51,6 +57,10 @@ type desk struct {
 	// dir is the waiter's directory. submissions has what the waiter has accepted.
 	dir         string
 	submissions chan waiter.Submission
+	// failures has the JSON of the failures with which the waiter rejects the next submissions.
+	failures chan string
+	// output is the standard output of the latest command.
+	output strings.Builder
 }
 
 func newDesk(t *testing.T) *desk {
@@ -66,7 +76,7 @@ func newDesk(t *testing.T) *desk {
 	d.client, err = client.New([]string{d.store.URL})
 	d.check(err)
 	t.Cleanup(d.client.Close)
-	for name, uuid := range map[string]string{"desk": deskUUID, "other": otherUUID} {
+	for name, uuid := range map[string]string{"desk": deskUUID, "other": otherUUID, "spare": spareUUID} {
 		p := client.PopulateProvider{UUID: uuid, Name: name, Traits: []string{machinemark.ComputeNode}, Inventories: map[string]wire.Inventory{"VCPU": {Total: 8}}}
 		_, err = d.client.Populate(t.Context(), p)
 		d.check(err)
@@ -81,17 +91,22 @@ func (d *desk) check(err error) {
 	}
 }
 
-// startWaiter starts a stand-in for the waiter, which accepts every submission.
+// startWaiter starts a stand-in for the waiter, which accepts every submission unless failures has an entry.
 func (d *desk) startWaiter() {
 	listener, err := net.Listen("unix", filepath.Join(d.t.TempDir(), "s"))
 	d.check(errors.Join(err, os.MkdirAll(d.dir+"/ended", 0o700)))
 	d.t.Cleanup(func() { listener.Close() })
 	d.check(os.WriteFile(d.dir+"/lock", []byte(listener.Addr().String()), 0o600))
 	d.submissions = make(chan waiter.Submission, 1)
+	d.failures = make(chan string, 2)
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			var call struct{ Submission waiter.Submission }
-			if json.NewDecoder(conn).Decode(&call) == nil {
+			switch {
+			case json.NewDecoder(conn).Decode(&call) != nil:
+			case len(d.failures) > 0:
+				fmt.Fprintln(conn, `{"Failure": `+<-d.failures+`}`)
+			default:
 				d.submissions <- call.Submission
 				fmt.Fprintln(conn, `{"Accepted": {"Machines": ["desk"]}}`)
 			}
@@ -109,7 +124,8 @@ func (d *desk) args(words string) []string {
 func (d *desk) execute(cmd *cobra.Command, words string) (waiter.Submission, error) {
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return cmdutil.ApplyEnvironment(cmd) }
 	cmd.SetArgs(d.args(words))
-	cmd.SetOut(io.Discard)
+	d.output.Reset()
+	cmd.SetOut(&d.output)
 	cmd.SetErr(io.Discard)
 	err := cmd.ExecuteContext(d.t.Context())
 	select {
@@ -156,21 +172,28 @@ var termsOfFlags = map[string]jobTerms{
 	"--grace 0 --wait 0": {Lease: defaultLease},
 }
 
+// runOptions returns the job that "treenode run" makes of flags.
+func (d *desk) runOptions(words string) lifecycle.RunOptions {
+	d.t.Helper()
+	var flags claimFlags
+	var command process.Command
+	cmd := new(cobra.Command)
+	flags.add(cmd)
+	addGraceFlag(cmd, &command.Grace)
+	d.check(session.AddFlags(cmd).ParseFlags(d.args(words)))
+	s, err := connectHere(d.t.Context(), cmd, &flags)
+	d.check(err)
+	d.t.Cleanup(s.Close)
+	o, err := newRunOptions(d.t.Context(), s, &flags, command)
+	d.check(err)
+	return o
+}
+
 func TestFlagsOfRunReachTheJob(t *testing.T) {
 	d := newDesk(t)
 	t.Setenv("KEPT", "1")
 	for words, want := range termsOfFlags {
-		var flags claimFlags
-		var command process.Command
-		cmd := new(cobra.Command)
-		flags.add(cmd)
-		addGraceFlag(cmd, &command.Grace)
-		d.check(session.AddFlags(cmd).ParseFlags(d.args("--cpus 2 " + words)))
-		s, err := connectHere(t.Context(), cmd, &flags)
-		d.check(err)
-		t.Cleanup(s.Close)
-		o, err := newRunOptions(t.Context(), s, &flags, command)
-		d.check(err)
+		o := d.runOptions("--cpus 2 " + words)
 		got := jobTerms{For: o.For, Grace: o.Grace, Lease: o.Lease, Wait: o.Wait, Name: o.Request.Name, Project: o.Request.Project, User: o.Request.User, Below: o.Below}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("run %s: the job differs (-want +got):\n%s", words, diff)
@@ -178,6 +201,16 @@ func TestFlagsOfRunReachTheJob(t *testing.T) {
 		if o.Anywhere || !o.FixedToken || !slices.Contains(o.Env, "KEPT=1") {
 			t.Errorf("run %s: got Anywhere=%t and FixedToken=%t, want false and true, and the caller's variables", words, o.Anywhere, o.FixedToken)
 		}
+	}
+	// A drain assumes the default lease for a job on an existing claim.
+	o := d.runOptions("--claim notebook --for 1h --grace 2m --lease 3m --wait 4m")
+	got := jobTerms{For: o.For, Grace: o.Grace, Lease: o.Lease, Wait: o.Wait}
+	if want := (jobTerms{For: time.Hour, Grace: 2 * time.Minute, Lease: defaultLease, Wait: 4 * time.Minute}); got != want {
+		t.Errorf("run --claim: got %+v, want %+v", got, want)
+	}
+	d.check(os.WriteFile("token", []byte("secret"), 0o600))
+	if d.runOptions("--cpus 2 --token-file token").FixedToken {
+		t.Error("run --token-file: got a fixed token, want one that can be replaced")
 	}
 }
 
@@ -192,7 +225,7 @@ func TestFlagsOfSubmitReachEveryJob(t *testing.T) {
 		t.Setenv(name, "1")
 	}
 	for words, want := range termsOfFlags {
-		s, err := d.execute(NewSubmit(), words+" --cpus 2 --each n=a,b --max-running 5 --requeue 6 --after first,second --exclude other -- train {n}")
+		s, err := d.execute(NewSubmit(), words+" --cpus 2 --each n=a,b --max-running 5 --requeue 6 --after first,second --exclude other,spare -- train-{n} {n} --out={n}")
 		if err != nil || len(s.Orders) != 2 {
 			t.Fatalf("submit %s: got %d jobs and the error %v, want two jobs", words, len(s.Orders), err)
 		}
@@ -206,7 +239,7 @@ func TestFlagsOfSubmitReachEveryJob(t *testing.T) {
 				t.Errorf("submit %s: job %d differs (-want +got):\n%s", words, i, diff)
 			}
 			rest := fmt.Sprintf("%s, max-running %d, part %d, requeue %d, after %s, avoids %s", j.Args, o.MaxRunning, j.Part, o.Requeue, strings.Fields(string(s.Files[o.AfterFile])), q.Avoid)
-			if want := fmt.Sprintf("[train %c], max-running 5, part 1, requeue 6, after [a0000001 a0000002], avoids [%s]", 'a'+i, otherUUID); rest != want {
+			if want := fmt.Sprintf("[train-%[1]c %[1]c --out=%[1]c], max-running 5, part 1, requeue 6, after [a0000001 a0000002], avoids [%s %s]", 'a'+i, otherUUID, spareUUID); rest != want {
 				t.Errorf("submit %s: got %s, want %s", words, rest, want)
 			}
 		}
@@ -221,6 +254,36 @@ func TestFlagsOfSubmitReachEveryJob(t *testing.T) {
 		if s, err := d.execute(NewSubmit(), words+" --cpus 2 -- train"); err == nil || len(s.Orders) > 0 {
 			t.Errorf("submit %s: got %d jobs and the error %v, want only an error", words, len(s.Orders), err)
 		}
+	}
+}
+
+func TestFailedSubmissionRemovesOnlyTheLogsThatItHasCreated(t *testing.T) {
+	d := newDesk(t)
+	d.startWaiter()
+	d.check(os.WriteFile("b.log", []byte("results"), 0o600))
+	for _, words := range []string{"--each n=a,b,c --log {n}.log", "--each n=a,b --log b.log", "--log b.log", "--log %j.log"} {
+		d.failures <- `{"Text": "no machine is left"}`
+		if _, err := d.execute(NewSubmit(), words+" --cpus 2 -- train"); err == nil || len(d.failures) > 0 {
+			t.Fatalf("submit %s: got %v, want the waiter's error", words, err)
+		}
+		logs, _ := filepath.Glob("*.log")
+		if text, _ := os.ReadFile("b.log"); len(logs) != 1 || string(text) != "results" {
+			t.Fatalf("submit %s: got the logs %q and %q in b.log, want only b.log, unchanged", words, logs, text)
+		}
+	}
+}
+
+func TestNothingRemainsOfAnAttemptWhoseIDWasTaken(t *testing.T) {
+	d := newDesk(t)
+	d.startWaiter()
+	d.failures <- `{"IDTaken": true}`
+	s, err := d.execute(NewSubmit(), "--log %j.log --cpus 2 -- train")
+	if err != nil || len(s.Orders) != 1 {
+		t.Fatalf("got %d jobs and the error %v, want one job", len(s.Orders), err)
+	}
+	want := s.Orders[0].Job.ID + ".log"
+	if logs, _ := filepath.Glob("*.log"); !slices.Equal(logs, []string{want}) || !strings.Contains(d.output.String(), want) {
+		t.Errorf("got the logs %q and the output %q, want only %s in both", logs, &d.output, want)
 	}
 }
 
@@ -304,5 +367,43 @@ func TestMachineRepliesOnlyAfterTheTakeover(t *testing.T) {
 			t.Errorf("%s: got replied=%t, tookOver=%t and the error %v; want %t for both", name, replied, j.tookOver, err, want)
 		}
 		held.Abandon()
+	}
+}
+
+func TestJobKeepsOnlyAWritableTMPDIR(t *testing.T) {
+	const readOnly = "/proc/self" // even for root
+	if unix.Access(readOnly, unix.W_OK) == nil {
+		t.Skip("the kernel reports " + readOnly + " as writable")
+	}
+	d := newDesk(t)
+	t.Cleanup(func() { signal.Reset(syscall.SIGTERM) })
+	request := wire.FindClaim{Question: wire.Question{Below: deskUUID, Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}}}
+	for dir, wantRemoved := range map[string]bool{t.TempDir(): false, t.TempDir() + "/missing": true, readOnly: true} {
+		id := jobid.New()
+		held, err := d.client.Hold(client.WithJobID(t.Context(), id), request, client.HoldOptions{Lease: 10 * time.Minute})
+		d.check(err)
+		offer, _ := held.Offer()
+		job := order.Job{ID: id, Lease: 10 * time.Minute, Umask: currentUmask(), Args: [][]byte{[]byte("train")}, Env: [][]byte{[]byte("TMPDIR=" + dir)}}
+		j := &submittedJob{Start: dispatch.Start{Job: job, Offer: lifecycle.OfferedJob{Offer: offer}, Simulated: deskUUID}}
+		gone := make(chan struct{})
+		j.CallerGone = gone
+		replied := false
+		j.respond = func(*lifecycle.Declined) {
+			replied = true
+			// Both the command and the end of a job that has taken over need a supervisor.
+			close(gone)
+			j.tookOver = false
+		}
+		var flags claimFlags
+		var log strings.Builder
+		cmd := new(cobra.Command)
+		cmd.SetErr(&log)
+		flags.add(cmd)
+		d.check(session.AddFlags(cmd).ParseFlags(d.args("")))
+		err = j.run(t.Context(), cmd, &flags)
+		held.Abandon()
+		if !replied || strings.Contains(log.String(), "TMPDIR is not set") != wantRemoved {
+			t.Errorf("%s: got the log %q and the error %v, want a takeover, and TMPDIR removed: %t", dir, &log, err, wantRemoved)
+		}
 	}
 }
