@@ -121,8 +121,11 @@ func TestWaitMakesOneClaimAfterLongOutage(t *testing.T) {
 					}
 				}
 				_, err := c.ClaimInTurn(client.WithFollowRestore(t.Context()), f, 3*time.Hour, onFailure)
-				if n := r.state().NumHolds(); n != 1 || (wantKnown && err != nil) || client.IsRejected(err) {
-					t.Errorf("after %v: got %d claims and the error %v; want one claim, and a known outcome: %t", outage, n, err, wantKnown)
+				if n := r.state().NumHolds(); n != 1 {
+					t.Errorf("after %v: got %d claims, want one", outage, n)
+				}
+				if (wantKnown && err != nil) || client.IsRejected(err) {
+					t.Errorf("after %v: got the error %v; want no rejection, and a known outcome: %t", outage, err, wantKnown)
 				}
 			}, longBackoff)
 		}

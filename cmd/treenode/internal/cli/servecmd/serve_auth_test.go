@@ -105,7 +105,7 @@ func TestEachAuthModeAcceptsOnlyItsCredentials(t *testing.T) {
 	} {
 		c, err := applyAuthFlags(t, args)
 		if err != nil {
-			t.Fatalf("%s: %v", args, err)
+			t.Fatalf("%s: got the error %v, want none", args, err)
 		}
 		var got []string
 		note := func(fact string, holds bool) {

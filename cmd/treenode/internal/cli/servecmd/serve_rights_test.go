@@ -39,7 +39,7 @@ func TestOnlyItsOptionRemovesAProtection(t *testing.T) {
 		cmd.SetErr(io.Discard)
 		cmd.SetArgs(strings.Fields("--data-dir data --node-id n1 " + args))
 		if err := cmd.ExecuteContext(t.Context()); err != nil {
-			t.Fatalf("%s: %v", args, err)
+			t.Fatalf("%s: got the error %v, want none", args, err)
 		}
 		var got []string
 		for fact, holds := range map[string]bool{
