@@ -66,7 +66,7 @@ func (r *runner) accept(ctx context.Context) (State, error) {
 	if len(busy)+len(r.rejected) > 0 {
 		return "", r.decline(busy)
 	}
-	if r.offered.Recorded && r.callerGone != nil {
+	if r.offered.Recorded && r.hasCaller() {
 		// An attached job has no record yet, so a record with its ID is somebody else's. The job then runs without one.
 		_, err := CheckRecord(ctx, r.client, r.record.spec)
 		r.offered.Recorded = !errors.Is(err, ErrIDTaken)
@@ -104,6 +104,9 @@ func (r *runner) decline(busy []devicelock.Device) *Declined {
 }
 
 var errCallerGone = canceledError{errors.New("its caller has gone")}
+
+// hasCaller reports whether an accepted job is attached, so that it ends when its caller goes.
+func (r *runner) hasCaller() bool { return r.callerGone != nil }
 
 // hasLostCaller reports whether CallerGone is closed.
 func (r *runner) hasLostCaller() bool {

@@ -192,9 +192,10 @@ func (r *runner) fleetChanged(status wire.Waiting) bool {
 func (r *runner) offer(ctx context.Context) (State, error) {
 	details, err := r.held.Describe(ctx, r.Below)
 	for err == nil && r.dispatch.Deliver != nil && r.isStillDelivering(ctx, details) {
-		// The claim does not show a cancellation. An attached job has no record of its own yet.
-		if record, _, _ := r.readRecord(ctx); record != nil && record.Ended() && r.role == dispatching {
-			return "", endedError(record)
+		if r.role == dispatching { // an attached job has no record of its own yet
+			if record, _, _ := r.readRecord(ctx); record != nil && record.Ended() { // the claim does not show a cancellation
+				return "", endedError(record)
+			}
 		}
 		if r.held.Chosen().Backfill { // the claim cannot be extended, so the delivery would use up the job's time
 			return Waiting, r.refuse(ctx, nil)

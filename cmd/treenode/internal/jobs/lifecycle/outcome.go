@@ -92,7 +92,7 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 // failIfWorkWasLeft fails a job in the background whose script has only started its work, which was then stopped. It
 // reads the script again, because the file may have changed since the submission.
 func (r *runner) failIfWorkWasLeft() {
-	isInBackground := r.role == accepting && r.callerGone == nil
+	isInBackground := r.role == accepting && !r.hasCaller()
 	if !isInBackground || r.result.LeftAfter == 0 || r.result.Code != 0 || r.result.Terminated {
 		return
 	}
