@@ -26,7 +26,8 @@ type Owner struct {
 
 // Owners returns the processes that took locks in the directory and are still running, by PID. It
 // omits a lock that only orphans have inherited, and processes that are hidden from this one. It does
-// not touch the locks.
+// not touch the locks. If the machine has more than about 70 locks, a call may miss an owner, so the result must not
+// decide whether a job may start.
 func (d Dir) Owners() []Owner {
 	file, err := os.Open("/proc/locks")
 	if err != nil {
