@@ -80,8 +80,8 @@ func TestEveryAttemptOfAWaitJoinsTheQueue(t *testing.T) {
 			says(wire.CodeNotReady)(store, w, r)
 		})
 		_, err := c.ClaimInTurn(t.Context(), gpus(1), 1500*time.Millisecond, nil)
-		if err == nil || last.WaitSeconds != 0 {
-			t.Errorf("got %v after an attempt that waits %d s, want an error after one that does not wait", err, last.WaitSeconds)
+		if err == nil || last.WaitSeconds != 0 || last.Ticket == "" {
+			t.Errorf("got %v after the attempt %+v, want an error after an attempt that has a ticket and does not wait", err, last)
 		}
 	})
 }

@@ -75,8 +75,11 @@ func TestBackup(t *testing.T) {
 			t.Errorf("-o %s: got exit code %d and %q on standard error, want success and the digest", format, code, said)
 		}
 		out, said, code = run(t, stream, "inspect", "-")
-		if code != cmdutil.ExitOK || said != "" || !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
-			t.Errorf("exit code %d\n%s%s", code, out, said)
+		if code != cmdutil.ExitOK || said != "" {
+			t.Errorf("inspect after -o %s: got exit code %d and %q on standard error, want success and no message", format, code, said)
+		}
+		if !strings.Contains(out, "every invariant holds") || !strings.Contains(out, digest) {
+			t.Errorf("inspect after -o %s: got %q, want a valid state with the digest %s", format, out, digest)
 		}
 	}
 }

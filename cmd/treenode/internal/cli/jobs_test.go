@@ -53,6 +53,7 @@ func newJobStoreOn(t *testing.T, host, machine string) *jobStore {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	t.Setenv("USER", "ann") // the login name if /etc/passwd lacks the user, as in a container
 	var err error
 	if s.client, err = client.New([]string{s.URL}); err != nil {
 		t.Fatal(err)

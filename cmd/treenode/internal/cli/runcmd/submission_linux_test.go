@@ -69,6 +69,7 @@ func newDesk(t *testing.T) *desk {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "PATH"} { // with this PATH, no command of systemd is found
 		t.Setenv(name, home)
 	}
+	t.Setenv("USER", "ann") // the login name if /etc/passwd lacks the user, as in a container
 	t.Chdir(home)
 	host, _ := os.Hostname()
 	d := &desk{t: t, store: clienttest.New(t), dir: filepath.Join(home, ".local/state/treenode", host)}
@@ -390,7 +391,7 @@ func TestJobKeepsOnlyAWritableTMPDIR(t *testing.T) {
 		replied := false
 		j.respond = func(*lifecycle.Declined) {
 			replied = true
-			// Both the command and the end of a job that has taken over need a supervisor.
+			// The test has no supervisor process, so it must neither start the command nor report the job's end.
 			close(gone)
 			j.tookOver = false
 		}

@@ -174,13 +174,13 @@ func TestDoubtBeginsAnewAfterAPredecessorHasComeBack(t *testing.T) {
 				time.Sleep(jobrule.DoubtFor(state) - time.Second)
 				p.update(missing)
 				if p.failure != nil {
-					t.Errorf("%s, in doubt %d: got %v, want no failure yet", state, round+1, p.failure)
+					t.Errorf("%s, a second before the end of period %d: got %v, want no failure yet", state, round+1, p.failure)
 				}
 			}
 			time.Sleep(time.Second)
 			p.update(missing)
 			if p.failure == nil {
-				t.Errorf("%s, after the doubt: got no failure, want one", state)
+				t.Errorf("%s, at the end of the period: got no failure, want one", state)
 			}
 		})
 	}
