@@ -191,11 +191,19 @@ func (g *faultyGroup) awaitResignation(reason string) {
 
 func (g *faultyGroup) checkLeaderStays() {
 	g.t.Helper()
-	want := g.nodes[1].node.Status().Term
+	want := g.highestTerm()
 	time.Sleep(20 * time.Second)
-	if got := g.nodes[1].node.Status().Term; got != want {
+	if got := g.highestTerm(); got != want {
 		g.t.Errorf("got term %d, want it to remain %d", got, want)
 	}
+}
+
+// highestTerm asks all nodes, because an election and a write can end before a follower has heard of the new term.
+func (g *faultyGroup) highestTerm() (term uint64) {
+	for _, n := range g.running() {
+		term = max(term, n.node.Status().Term)
+	}
+	return term
 }
 
 func TestUnreachableLeaderResigns(t *testing.T) {
