@@ -34,6 +34,11 @@ func TestProviderHas(t *testing.T) {
 		{"an unknown trait", &Expectation{Traits: &[]string{"COMPUTE_NODE", "CUSTOM_UNKNOWN"}}, "other traits"},
 		{"no aggregates", &Expectation{Aggregates: new([]UUID)}, "other aggregates"},
 		{"metadata", &Expectation{Resources: &[]Device{{"PCI_DEVICE", "a", "y"}}}, "other devices"},
+		{"other aggregates of the same number", &Expectation{Aggregates: &[]UUID{testUUID(7), testUUID(9)}}, "other aggregates"},
+		{"other traits of the same number", &Expectation{Traits: &[]string{"COMPUTE_NODE", "HW_CPU_X86_AVX2"}}, "other traits"},
+		{"all traits and an unknown one", &Expectation{Traits: &[]string{"COMPUTE_NODE", "HW_CPU_X86_AVX", "CUSTOM_UNKNOWN"}}, "other traits"},
+		{"an unknown class", &Expectation{Inventories: ptr(invs(inv("CUSTOM_UNKNOWN", 1))), Classes: []string{"CUSTOM_UNKNOWN"}}, "other inventories"},
+		{"usage in the last bound", &Expectation{MaxUsed: []UsageBound{{"CUSTOM_UNKNOWN", 0}, {"PGPU", 0}, {"DISK_GB", 0}, {"VCPU", 2}}}, "more VCPU claimed"},
 		{"usage", &Expectation{MaxUsed: []UsageBound{{"VCPU", 2}}}, "more VCPU claimed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

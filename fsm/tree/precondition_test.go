@@ -15,14 +15,18 @@ func TestPreconditions(t *testing.T) {
 		want *Conflict // nil if it holds
 	}{
 		{"revision", Precondition{Kind: StateRevision, Value: 2}, nil},
+		{"later revision", Precondition{Kind: StateRevision, Value: 3}, &Conflict{Want: 3, Have: 2}},
 		{"other revision", Precondition{Kind: StateRevision, Value: 1}, &Conflict{Want: 1, Have: 2}},
 		{"generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: hostGeneration}, nil},
 		{"other generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: 99}, &Conflict{Provider: testUUID(1).String(), Want: 99, Have: hostGeneration}},
+		{"earlier generation", Precondition{Kind: ProviderGeneration, Provider: host, Value: hostGeneration - 1}, &Conflict{Provider: testUUID(1).String(), Want: hostGeneration - 1, Have: hostGeneration}},
+		{"generation 0 of nobody", Precondition{Kind: ProviderGeneration, Provider: ByName("nobody")}, &Conflict{Provider: "nobody", Missing: true}},
 		{"generation of nobody", Precondition{Kind: ProviderGeneration, Provider: ByName("nobody"), Value: 3}, &Conflict{Provider: "nobody", Want: 3, Missing: true}},
 		{"absent", Precondition{Kind: ProviderAbsent, Provider: ByName("nobody")}, nil},
 		{"not absent", Precondition{Kind: ProviderAbsent, Provider: host}, &Conflict{Provider: "host", Structural: true}},
 		{"consumer", Precondition{Kind: ConsumerGeneration, Consumer: guestUUID, Value: 1}, nil},
 		{"other consumer generation", Precondition{Kind: ConsumerGeneration, Consumer: guestUUID, Value: 0}, &Conflict{Consumer: guestUUID.String(), Have: 1}},
+		{"later consumer generation", Precondition{Kind: ConsumerGeneration, Consumer: guestUUID, Value: 2}, &Conflict{Consumer: guestUUID.String(), Want: 2, Have: 1}},
 		{"no consumer", Precondition{Kind: ConsumerGeneration, Consumer: testUUID(absent)}, &Conflict{Consumer: testUUID(absent).String(), Missing: true}},
 		{"consumer absent", Precondition{Kind: ConsumerAbsent, Consumer: testUUID(absent)}, nil},
 		{"consumer not absent", Precondition{Kind: ConsumerAbsent, Consumer: guestUUID}, &Conflict{Consumer: guestUUID.String(), Structural: true}},
@@ -30,8 +34,11 @@ func TestPreconditions(t *testing.T) {
 		{"root", Precondition{Kind: ProviderParent, Provider: host}, nil},
 		{"other parent", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: host}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
 		{"parent is nobody", Precondition{Kind: ProviderParent, Provider: ByName("nic"), Parent: ByName("nobody")}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
+		{"a missing parent is not the root", Precondition{Kind: ProviderParent, Provider: host, Parent: ByName("nobody")}, &Conflict{Provider: testUUID(1).String(), Structural: true}},
+		{"nor is a missing UUID", Precondition{Kind: ProviderParent, Provider: host, Parent: ByUUID(testUUID(absent))}, &Conflict{Provider: testUUID(1).String(), Structural: true}},
 		{"no root", Precondition{Kind: ProviderParent, Provider: ByName("nic")}, &Conflict{Provider: testUUID(4).String(), Structural: true}},
 		{"root is not below", Precondition{Kind: ProviderParent, Provider: host, Parent: ByName("storage")}, &Conflict{Provider: testUUID(1).String(), Structural: true}},
+		{"contents of nobody", Precondition{Kind: ProviderHas, Provider: ByName("nobody")}, &Conflict{Provider: "nobody", Missing: true}},
 		{"parent of nobody", Precondition{Kind: ProviderParent, Provider: ByName("nobody")}, &Conflict{Provider: "nobody", Missing: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -79,6 +86,23 @@ func TestConsumerHeld(t *testing.T) {
 	without, _ := s.FindConsumer(testUUID(guest))
 	equal(t, "without an end", try(guest, without.Project()), Conflict{Consumer: testUUID(guest).String(), Structural: true})
 	equal(t, "nobody's", try(198, c.Project()), Conflict{Consumer: testUUID(198).String(), Missing: true})
+}
+
+func TestExpiredClaimIsHeldOnlyByItsProject(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), leasedJob()...)
+	c, _ := s.FindConsumer(job)
+	s = expire(t, s)
+	for _, test := range []struct {
+		name  string
+		p     Precondition
+		holds bool
+	}{
+		{"held by its project", Precondition{Kind: ConsumerHeld, Consumer: job, Project: c.Project()}, true},
+		{"held by another project", Precondition{Kind: ConsumerHeld, Consumer: job, Project: "other"}, false},
+		{"its last generation", Precondition{Kind: ConsumerGeneration, Consumer: job, Project: c.Project(), Value: c.Generation()}, false},
+	} {
+		equal(t, test.name, s.CheckPreconditions([]Precondition{test.p}) == nil, test.holds)
+	}
 }
 
 func TestEveryConflictIsReported(t *testing.T) {
