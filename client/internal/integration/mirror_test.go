@@ -315,6 +315,61 @@ func TestMirrorChangeDuringListing(t *testing.T) {
 	})
 }
 
+// The first state that a mirror shows has the changes to objects on the pages that it had already read.
+func TestMirrorChangeBetweenPages(t *testing.T) {
+	const job0 = "0190b3a4-0000-7000-8000-000000000000" // sorts before the first page
+	for name, test := range map[string]struct {
+		change wire.Op
+		want   []string
+	}{
+		"a new claim":     {claimOn(job0, "new", "a"), []string{"+a", "+new", "+p", "+q", "+rack", "sync "}},
+		"a new project":   {claimOn(job1, "new", "a"), []string{"+a", "+new", "+q", "+rack", "sync "}},
+		"a claim leaving": {claimOn(job1, "p", "b"), []string{"+a", "+q", "+rack", "sync "}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMirrorTest(t, func(t *mirrorTest) {
+				t.txn(claimOn(job1, "p", "a"), claimOn(job2, "q", "a"))
+				change := sync.OnceFunc(func() {
+					t.txn(wire.Op{NameConsumer: &wire.NameConsumer{Consumer: job2, Name: "train"}}) // the first event does not complete the listing
+					t.txn(test.change)
+				})
+				t.reconnect(func(r *http.Request) http.RoundTripper {
+					switch q := r.URL.Query(); {
+					case r.URL.Path != "/v1/consumers":
+					case q.Get("limit") != "1":
+						return storeThatRefuses(wire.CodeTooLarge)
+					case q.Has("after"):
+						change()
+					}
+					return nil
+				})
+				m := t.start(t.Context(), t.recording())
+				t.wantCalls(test.want...)
+				t.wantFresh(name, m, client.MirrorOptions{Providers: true, Consumers: true, Below: "rack"})
+			})
+		})
+	}
+}
+
+// A mirror follows its root by UUID, so another provider that takes the root's name stays outside.
+func TestMirrorOfRemovedRootIsEmpty(t *testing.T) {
+	inMirrorTest(t, func(t *mirrorTest) {
+		m := t.start(t.Context(), client.MirrorOptions{Providers: true, Consumers: true, Below: "a"})
+		t.reconnect(func(r *http.Request) http.RoundTripper {
+			if r.URL.Path == "/v1/watch" { // only listings can update the mirror
+				return storeThatRefuses(wire.CodeChangesGone)
+			}
+			return nil
+		})
+		t.txn(wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: "a"}})
+		t.index(t.writer.RenameProvider(t.Context(), "b", "a"))
+		t.wait(m, t.txn(claimOn(job1, "p", "a")))
+		if got := m.Snapshot(); len(got.Providers)+len(got.Consumers) != 0 {
+			t.Errorf("got %+v, want no provider and no consumer", got)
+		}
+	})
+}
+
 func TestMirrorSlowHandler(t *testing.T) {
 	inMirrorTest(t, func(t *mirrorTest) {
 		o, release := t.recording(), make(chan struct{})
