@@ -155,12 +155,81 @@ func TestExpectedStartIgnoresBrokenGPU(t *testing.T) {
 }
 
 func TestNoBackfillWithOldMembers(t *testing.T) {
-	f := newFarm(t, 1, 2)
-	f.state = f.state.WithRules(tree.RulesFourth)
-	f.join("long", 1, lasts(time.Hour))
-	f.join("large", 2)
-	f.join("short", 1, lasts(time.Second))
-	f.want("who is served", f.serve(), "long")
+	for awaited, limit := range map[string]int64{"room": 8, "the limit": 2} {
+		f := newFarm(t, 1, 4)
+		f.state = f.state.WithRules(tree.RulesFourth)
+		f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: limit})
+		f.join("long", 1, lasts(time.Hour))
+		f.want("at first", f.serve(), "long")
+		f.join("large", min(4, limit))
+		f.join("short", 1, lasts(time.Second))
+		f.want("behind a claim that waits for "+awaited, f.serve(), "")
+	}
+}
+
+// Backfill must not delay the start that the forecast shows, and that is the earlier of the two ends.
+func TestIdleNoticeShortensBackfill(t *testing.T) {
+	const stop = (tree.IdleNoticeSeconds + 60) * time.Second
+	for declared, end := range map[time.Duration]time.Duration{0: stop, 24 * time.Hour: stop, 65 * time.Minute: 6 * time.Minute} {
+		f := newFarm(t, 1, 3)
+		f.apply(tree.SetUserLimit{User: "ann", Class: tree.IdleClass, Amount: 3600})
+		f.join("idle", 1, by("ann"), lasts(declared), grace(60))
+		f.serve()
+		f.pass(time.Hour)
+		hold, _ := f.state.HoldOf(f.consumer("idle"))
+		f.apply(tree.GiveIdleNotice{Consumer: f.consumer("idle"), Revision: hold.Revision})
+		large := f.join("large", 3)
+		f.join("too long", 1, lasts(end+time.Second))
+		f.join("just in time", 1, lasts(end))
+		f.want(fmt.Sprintf("behind an idle job of %v", declared), f.serve(), "just in time")
+		if got, want := f.status(large).Start, f.after(end); got != want {
+			t.Errorf("behind an idle job of %v: got the start %d, want %d", declared, got, want)
+		}
+	}
+}
+
+// A claim gets only the reservations that it leaves in time, even if the search would prefer another machine.
+func TestBackfillChoosesAmongReservations(t *testing.T) {
+	for late := 1; late <= 2; late++ {
+		f := newFarm(t, 2, 2)
+		f.join("day", 1, below(late), lasts(24*time.Hour))
+		f.join("hour", 1, below(3-late), lasts(time.Hour))
+		f.join("whole m1", 2, below(1))
+		f.join("whole m2", 2, below(2))
+		f.join("first", 1, lasts(2*time.Hour))
+		f.join("second", 1, lasts(2*time.Hour))
+		f.want("at first", f.serve(), "day hour first")
+		f.release("hour")
+		f.want("after an hour", f.serve(), fmt.Sprint("whole m", 3-late))
+	}
+}
+
+// The large claim can't start before the small one has, although its own GPUs are free sooner.
+func TestBackfillBehindReservationLastsUntilThatStarts(t *testing.T) {
+	inBothOrders(t, 1, 4, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)})
+		f.join("cpu", 0, also("VCPU", 2), lasts(time.Hour))
+		f.join("gpu", 1, lasts(time.Minute))
+		f.join("small", 1, also("VCPU", 8))
+		f.join("large", 4)
+		f.join("too long", 1, lasts(time.Hour+time.Second))
+		f.join("just in time", 1, lasts(time.Hour))
+		f.want("who is served", f.serve(), "cpu gpu just in time")
+	})
+}
+
+// Both large claims wait for the outer job, the second one only because it is behind the first.
+func TestNestedClaimPassesWhatWaitsBehindStuckClaim(t *testing.T) {
+	inBothOrders(t, 1, 4, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: inventory("VCPU", 8)})
+		f.join("outer", 0, also("VCPU", 2))
+		f.join("all processors", 1, also("VCPU", 8))
+		f.join("all GPUs", 4)
+		f.join("late", 1)
+		f.want("at first", f.serve(), "outer")
+		f.join("inner", 4, f.inside("outer"))
+		f.want("with the nested claim", f.serve(), "inner")
+	})
 }
 
 func TestLongestDurationIsADeclaredEnd(t *testing.T) {

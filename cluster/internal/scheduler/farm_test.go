@@ -26,6 +26,7 @@ type farm struct {
 	last      *Round
 	occupied  []Occupied
 	handover  tree.Time
+	pacer     Pacer
 	claims    map[*Entry]*testClaim
 	permanent map[tree.UUID]bool // consumers whose claims do not end
 	arrivals  int
@@ -181,7 +182,7 @@ func (f *farm) Reject(e *Entry, _ *tree.Error, _ error) {
 }
 
 func (f *farm) input() Input {
-	return Input{State: f.state, At: f.at, Fair: f.fair, Occupied: f.occupied, handover: f.handover}
+	return Input{State: f.state, At: f.at, Fair: f.fair, Occupied: f.occupied, Pacer: f.pacer, handover: f.handover}
 }
 
 // status is what the scheduler says about an entry.

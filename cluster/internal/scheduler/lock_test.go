@@ -75,3 +75,17 @@ func TestChangeOfOnePoolIsPlannedAlone(t *testing.T) {
 		t.Errorf("got %d plans, want 1", pacer.count)
 	}
 }
+
+// A parked claim would not notice that another provider can serve it.
+func TestStandbyTakesLockOfChild(t *testing.T) {
+	f, _ := newPools(t, lockClass, 0)
+	f.apply(tree.CreateProvider{UUID: num(1), Name: "parent"}, tree.CreateProvider{UUID: num(2), Name: "child", Parent: tree.ByName("parent")})
+	for i, name := range []string{"parent", "child"} {
+		f.apply(tree.SetInventories{Provider: tree.ByName(name), Inventories: inventory(lockClass, 1)}, claimOf(7+i, lockClass, name),
+			tree.SetHold{Consumer: num(7 + i), Lease: 30})
+	}
+	f.join("standby", 0, also(lockClass, 1), below(1))
+	f.want("while both are held", f.serve(), "")
+	f.apply(tree.Release{Consumers: []tree.UUID{num(8)}})
+	f.want("after the child's release", f.serve(), "standby")
+}

@@ -95,3 +95,45 @@ func TestWaitForLicenceMovesIfThatIsCertainlySooner(t *testing.T) {
 		f.want("with the licence", f.serve(), "licensed")
 	}
 }
+
+// A reservation covers every GPU that its owner could use, and no other.
+func TestReservationFollowsAggregates(t *testing.T) {
+	inside := []tree.UUID{num(98)}
+	for name, test := range map[string]struct {
+		members []string
+		filter  option
+	}{
+		"required":  {[]string{"m1-gpu0", "m1-gpu1"}, func(c *testClaim) { c.choice.Request.Groups[0].MemberOf = [][]tree.UUID{inside} }},
+		"forbidden": {[]string{"m1-gpu2"}, func(c *testClaim) { c.choice.Request.Groups[0].NotMember = inside }},
+	} {
+		f := newFarm(t, 1, 3)
+		for _, card := range test.members {
+			f.apply(tree.ChangeAggregates{Provider: tree.ByName(card), Aggregates: inside})
+		}
+		f.join("running", 1, test.filter)
+		f.join("pair", 2, test.filter)
+		f.join("a", 1)
+		f.join("b", 1)
+		f.want("with an aggregate that is "+name, f.serve(), "running a")
+		f.release("running")
+		f.want("after the first job", f.serve(), "pair")
+	}
+}
+
+// Without marks, a tree counts as one machine. So the claim takes the first two GPUs that become free.
+func TestReservationCoversUnmarkedMachine(t *testing.T) {
+	for _, ends := range orderings([]string{"a", "b", "c"}) {
+		f := newFarm(t, 1, 3)
+		f.apply(tree.ChangeTraits{Provider: tree.ByName("m1"), Mode: tree.Remove, Traits: []string{"COMPUTE_NODE"}})
+		for _, name := range []string{"a", "b", "c"} {
+			f.join(name, 1)
+		}
+		f.join("pair", 2)
+		f.join("late", 1)
+		f.want("at first", f.serve(), "a b c")
+		f.release(ends[0])
+		f.want("after "+ends[0], f.serve(), "")
+		f.release(ends[1])
+		f.want("after "+ends[1], f.serve(), "pair")
+	}
+}

@@ -385,3 +385,41 @@ func TestFirstWaitingClaimKeepsItsLimitAtUncordon(t *testing.T) {
 	f.release("running")
 	f.want("after the release", f.serve(), "large")
 }
+
+// A name that an earlier claim of the round has chosen is not taken until that claim has been made.
+func TestNameConflictRejectsOnlyOnTheRealState(t *testing.T) {
+	f := newFarm(t, 1, 4)
+	named := func(c *testClaim) { c.choice.Names = []string{"train"} }
+	f.join("first", 1, named)
+	f.join("second", 1, named)
+	f.want("in the same round", f.serve(), "first")
+	f.want("in the next round", f.serve(), "-second")
+	f.join("other", 1)
+	f.join("third", 1, named)
+	f.want("after another claim", f.serve(), "other -third")
+}
+
+func TestReplacedClaimKeepsItsPlace(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.join("running", 2)
+	e := f.join("small", 1)
+	f.join("late", 2)
+	f.want("at first", f.serve(), "running")
+	f.claims[e] = f.newClaim("larger", 2)
+	if err := f.scheduler.Replace(e, NewClaim(&f.claims[e].choice)); err != nil {
+		t.Fatal(err)
+	}
+	f.release("running")
+	f.want("after the first job", f.serve(), "larger")
+	if got := f.scheduler.Len(); got != 1 {
+		t.Errorf("got %d entries, want 1", got)
+	}
+}
+
+func TestMovedClaimIsServedOnceAtItsNewPlace(t *testing.T) {
+	f := newFarm(t, 1, 4)
+	a, _, c := f.join("a", 1), f.join("b", 1), f.join("c", 1)
+	f.scheduler.Move(a, Arrival{Since: 10})
+	f.scheduler.Move(c, Arrival{})
+	f.want("who is served", f.serve(), "c b a")
+}
