@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	systemd "github.com/coreos/go-systemd/v22/dbus"
@@ -150,6 +151,30 @@ func TestWhichJobsAreKilled(t *testing.T) {
 	ask(t, g, uid, Request{Op: OpProbe, PID: other.pid, UID: uid, Claim: claimUUID}) // the result depends on the test's cgroup
 	if len(fake.calls) > 0 {
 		t.Errorf("a probe: got the calls %q, want none", fake.calls)
+	}
+}
+
+func TestServerServesTheOwnerOfItsSocketAfterInvalidRequests(t *testing.T) {
+	// Without a bus, a valid request gets as far as the connection to systemd.
+	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+filepath.Join(t.TempDir(), "none"))
+	path := filepath.Join(t.TempDir(), "guard")
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
+	noError(t, err)
+	var server sync.WaitGroup
+	server.Go(func() { Serve(listener) })
+	defer server.Wait()
+	defer listener.Close()
+	for _, test := range []struct {
+		req  any
+		want string
+	}{
+		{map[string]any{"op": OpStatus, "devices": 1}, "unknown field"},
+		{Request{Op: OpStatus, Claim: strings.Repeat("a", MaxRequestBytes)}, "not valid JSON of at most"},
+		{Request{Op: OpStatus}, "cannot reach systemd"},
+	} {
+		if resp, err := Call[Response](t.Context(), path, test.req); err != nil || !strings.Contains(resp.Error, test.want) {
+			t.Errorf("got %+v and the error %v, want a response with %q", resp, err, test.want)
+		}
 	}
 }
 
