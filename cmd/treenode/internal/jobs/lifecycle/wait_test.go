@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -59,6 +60,76 @@ func TestJobKeepsIDAfterRefusal(t *testing.T) {
 			}
 		})
 	})
+}
+
+// queueAndReject stands in for a queue that gives the first request for a claim a ticket, and rejects the second.
+// It returns the tickets of the later requests, which go to the store. The use of the result needs box.mu.
+func (b *box) queueAndReject(ticket string, code wire.Code) *[]string {
+	tickets, requests := new([]string), 0
+	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/claims" || strings.Contains(r.URL.RawQuery, wire.ParamDryRun) {
+			store.ServeHTTP(w, r)
+			return
+		}
+		var n int
+		b.set(func() { requests++; n = requests })
+		switch n {
+		case 1:
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(wire.Result{Waiting: &wire.Waiting{Ticket: ticket, Cause: wire.WaitingForRoom}}) // in memory
+		case 2:
+			clienttest.Refuse(code)(store, w, r)
+		default:
+			body, _ := io.ReadAll(r.Body) // in memory
+			r.Body = io.NopCloser(bytes.NewReader(body))
+			var request wire.ClaimRequest
+			if err := json.Unmarshal(body, &request); err != nil {
+				b.t.Error(err)
+			}
+			b.set(func() { *tickets = append(*tickets, request.Find.Ticket) })
+			store.ServeHTTP(w, r)
+		}
+	})
+	return tickets
+}
+
+// prunedFleet always finds a machine to remove.
+type prunedFleet struct{ Fleet }
+
+func (prunedFleet) Prune(context.Context) bool { return true }
+
+func TestJobKeepsItsPlaceWhenItRepeatsItsRequest(t *testing.T) {
+	const ticket = "7-" + hostUUID
+	run := func(b *box) *testJob { return b.start(named("a")) }
+	for code, start := range map[wire.Code]func(*box) *testJob{
+		wire.CodeUnauthenticated: run,
+		wire.CodeDuplicateName:   run,
+		wire.CodeInvalid: func(b *box) *testJob { // the cluster is too old to exclude unusable GPUs
+			return b.start(func(s *runArgs) { s.Request.Question.GPUs, s.Grace = &wire.GPUs{}, 0 })
+		},
+		wire.CodeProviderNotFound: func(b *box) *testJob { // one of the job's machines has been removed
+			f, o := b.newWaitingJob()
+			o.Fleet = prunedFleet{f}
+			return b.dispatch(o)
+		},
+		wire.CodeLimitExceeded: func(b *box) *testJob {
+			_, o := b.newWaitingJob()
+			o.RejectedFor = time.Minute
+			return b.dispatch(o)
+		},
+	} {
+		t.Run(string(code), func(t *testing.T) {
+			simulate(t, func(t *testing.T, b *box) {
+				tickets := b.queueAndReject(ticket, code)
+				start(b).await("a request after the rejection", func() bool { return len(*tickets) > 0 })
+				b.set(func() {
+					if got := (*tickets)[0]; got != ticket {
+						t.Errorf("got a request with the ticket %q, want the earlier ticket %s", got, ticket)
+					}
+				})
+			})
+		})
+	}
 }
 
 func TestWaiterDeclaresTermsAfterUpgrade(t *testing.T) {
