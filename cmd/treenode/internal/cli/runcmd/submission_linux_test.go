@@ -46,6 +46,13 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "the command has not found the test's waiter")
 		os.Exit(1)
 	}
+	if process.IsSupervisor() {
+		cmd := NewRun()
+		cmd.SetArgs(os.Args[2:])
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		_ = cmd.Execute() // the job's log has the outcome
+		syscall.Exit(0)
+	}
 	os.Exit(m.Run())
 }
 
