@@ -59,7 +59,7 @@ var repeatedCommands = []string{
 	"device add h2 PCI_DEVICE:two",
 	"device remove h2 PCI_DEVICE:one",
 	"device replace h2 PCI_DEVICE:two",
-	"drain h1 --release --wait 1ms --yes",
+	"drain for-drain --release --wait 1ms --yes",
 	"inventory put h1 VCPU=64",
 	"inventory remove h2 DISK_GB",
 	"inventory replace h1 VCPU=64",
@@ -212,6 +212,7 @@ func (s *retryStore) furnish() {
 			Resources:   map[string][]wire.Device{"PCI_DEVICE": {{Identifier: "one"}}},
 		},
 		wire.PopulateProvider{UUID: id(25), Name: "for-run", Inventories: map[string]wire.Inventory{"MEMORY_MB": {Total: 2}}},
+		wire.PopulateProvider{UUID: id(26), Name: "for-drain", Inventories: map[string]wire.Inventory{"IPV4_ADDRESS": {Total: 2}}},
 		wire.PopulateProvider{UUID: id(23), Name: "h3"},
 		wire.PopulateProvider{UUID: id(24), Name: "h3-disk", Parent: "h3"},
 	))
@@ -232,6 +233,10 @@ func (s *retryStore) furnish() {
 	claim(3, "leased", "eva", "h2", 600)
 	claim(4, "a", "ann", "h1", 0)
 	claim(5, "idle", "ann", "h1", 0)
+	for _, n := range []int{6, 7} { // these claims have no end, because drain waits five seconds after it has released a timed claim
+		allocations := []wire.Allocation{{Provider: "for-drain", Resources: map[string]int64{"IPV4_ADDRESS": 1}}}
+		ops = append(ops, wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: id(n), Project: "lab", User: "eva", Allocations: allocations}}}})
+	}
 	must(s.client.Txn(ctx, wire.Txn{Ops: ops}))
 	idle, _ := tree.ParseUUID(id(5))
 	hold, _ := s.Node.View().Tree.HoldOf(idle)
