@@ -238,10 +238,14 @@ func (t *Tree) Data(provider string) (ProviderData, error) {
 	if err != nil {
 		return ProviderData{}, err
 	}
+	cordon := r.cordon
+	if cordon != nil {
+		cordon = new(*cordon)
+	}
 	return ProviderData{
 		UUID: r.uuid, Name: r.name, Parent: r.parent, Root: t.now.root(r), Generation: t.generations[r.uuid],
 		Inventories: maps.Clone(r.inventories), Traits: slices.Clone(r.traits), Aggregates: slices.Clone(r.aggregates),
-		Resources: r.devices.wire(), Cordon: r.cordon,
+		Resources: r.devices.wire(), Cordon: cordon,
 	}, nil
 }
 
