@@ -42,6 +42,20 @@ func TestNoRuleLiftsCallersLimits(t *testing.T) {
 	}
 }
 
+// An empty conjunction would be true, and so would allow everyone.
+func TestEmptyAlternativeAllowsNobody(t *testing.T) {
+	admin, empty := []any{"role:admin"}, []any{}
+	for _, list := range [][]any{{admin, empty}, {empty, admin}, {empty}} {
+		c, err := readCheck(list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.allows(nil, auth.Identity{User: "guest", Project: "p"}, target{}, 0) {
+			t.Errorf("%v allows a user without roles, want a denial", list)
+		}
+	}
+}
+
 func TestMistypedRuleAllowsNothing(t *testing.T) {
 	admin := auth.Identity{User: "a", Project: "p", Roles: []string{"admin"}}
 	for _, text := range []string{

@@ -140,6 +140,7 @@ func TestInvalidPolicyIsRejected(t *testing.T) {
 		{Secure, "ours: 'role:a and'", "ours"},
 		{Secure, "ours: '(role:a'", "parenthesis"},
 		{Secure, "ours: 'role:a role:b'", `unexpected "role:b"`},
+		{Secure, "ours: '" + strings.Repeat("not ", 1000) + "@'", "too long"},
 		{Secure, "ours: admin", `"admin"`},
 		{Secure, "- a list", "policy-file"},
 	} {
@@ -269,6 +270,7 @@ func TestPolicyFiles(t *testing.T) {
 		{list + ": []", true, true},
 		{list + ": [[]]", false, false},
 		{list + ": ['']", false, false},
+		{list + ": [[role:reader], []]", true, false},
 		{list + ": [[role:reader, '']]", false, false},
 		{list + ": [[role:reader, 'role:x'], 'role:guest']", false, true},
 		{list + ": \" \"", false, false},

@@ -1,10 +1,17 @@
 package keystone
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 const minimalConfig = "auth_url: http://k:5000/\nusername: u\nuser_domain_name: Default\nproject_name: service\nproject_domain_name: Default\n"
@@ -67,25 +74,30 @@ func TestLoad(t *testing.T) {
 func TestLoadRejectsInvalidConfig(t *testing.T) {
 	const full = minimalConfig + "password: pa55w0rd\n"
 	for text, part := range map[string]string{
-		"":                                                   "auth_url",
-		"- a":                                                "expected \"key: value\" pairs",
-		minimalConfig:                                        "password: required",
-		full + "memcached_servers: a:1":                      "memcached is not supported",
-		full + "insecure: true":                              "insecure",
-		full + "delay_auth_decision: true":                   "delay_auth_decision",
-		full + "passwort: pa55w0rd":                          `k.yaml:7: unknown key "passwort"`,
-		full + "token_cache_time: pa55w0rd":                  "token_cache_time",
-		full + "token_cache_time: 100000":                    "token_cache_time",
-		full + "timeout: -1":                                 "timeout",
-		full + "auth_type: v3totp":                           "auth_type",
-		full + "cafile: /none":                               "",
-		full + "certfile: /none":                             "keyfile",
-		full + "system_scope: all":                           "system_scope",
-		full + "password_file: /none":                        "password_file: cannot be combined",
-		strings.Replace(full, "http://k:5000/", "k", 1):      "auth_url",
-		strings.Replace(full, "k:5000", "u:p@k", 1):          "auth_url",
-		strings.Replace(full, "5000/", "5000/v2.0", 1):       "2.0",
-		strings.Replace(full, "username: u", "username:", 1): "username",
+		"":                                              "auth_url",
+		"- a":                                           "expected \"key: value\" pairs",
+		minimalConfig:                                   "password: required",
+		full + "memcached_servers: a:1":                 "memcached is not supported",
+		full + "insecure: true":                         "insecure",
+		full + "delay_auth_decision: true":              "delay_auth_decision",
+		full + "passwort: pa55w0rd":                     `k.yaml:7: unknown key "passwort"`,
+		full + "token_cache_time: pa55w0rd":             "token_cache_time",
+		full + "token_cache_time: 100000":               "token_cache_time",
+		full + "timeout: -1":                            "timeout",
+		full + "auth_type: v3totp":                      "auth_type",
+		full + "cafile: /none":                          "",
+		full + "certfile: /none":                        "keyfile",
+		full + "system_scope: all":                      "system_scope",
+		full + "password_file: /none":                   "password_file: cannot be combined",
+		strings.Replace(full, "http://k:5000/", "k", 1): "auth_url",
+		strings.Replace(full, "http:", "ftp:", 1):       "auth_url",
+		strings.Replace(full, "user_domain_name: Default\n", "", 1):             "user_domain_name",
+		strings.Replace(full, "project_domain_name: Default\n", "", 1):          "project_domain_name",
+		strings.Replace(full, "project_name: service\n", "", 1):                 "project_name",
+		strings.Replace(full, "project_name: service", "system_scope: some", 1): "must be all",
+		strings.Replace(full, "k:5000", "u:p@k", 1):                             "auth_url",
+		strings.Replace(full, "5000/", "5000/v2.0", 1):                          "2.0",
+		strings.Replace(full, "username: u", "username:", 1):                    "username",
 	} {
 		path := writeFile(t, "k.yaml", text, 0o600)
 		c, err := Load(path)
@@ -102,6 +114,48 @@ func TestLoadRejectsInvalidConfig(t *testing.T) {
 	}
 	if _, err := Load(t.TempDir()); err == nil {
 		t.Error("a directory was read")
+	}
+}
+
+func TestLoginNamesConfiguredUserAndScope(t *testing.T) {
+	const password = `{"auth":{"identity":{"methods":["password"],"password":{"user":`
+	for want, c := range map[string]Config{
+		password + `{"id":"u","password":"s"}}},"scope":{"system":{"all":true}}}}`: {UserID: "u", Password: "s", SystemScope: "all"},
+		password + `{"id":"u","password":"s"}}},"scope":{"project":{"id":"p"}}}}`:  {UserID: "u", Password: "s", ProjectID: "p"},
+		password + `{"domain":{"id":"d"},"name":"u","password":"s"}}},"scope":{"project":{"domain":{"name":"e"},"name":"p"}}}}`: {
+			Username: "u", UserDomainID: "d", Password: "s", ProjectName: "p", ProjectDomainName: "e",
+		},
+		`{"auth":{"identity":{"application_credential":{"id":"i","secret":"s"},"methods":["application_credential"]}}}`: {
+			AuthType: applicationCredential, ApplicationCredentialID: "i", ApplicationCredentialSecret: "s",
+		},
+	} {
+		if got, err := json.Marshal(loginBody(c)); err != nil || string(got) != want {
+			t.Errorf("got the login %s, %v; want %s", got, err, want)
+		}
+	}
+}
+
+func TestOnlyAuthoritiesOfCAFileAreTrusted(t *testing.T) {
+	want, text := x509.NewCertPool(), []byte{}
+	for range 2 {
+		public, private, err := ed25519.GenerateKey(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, NotAfter: time.Now().Add(time.Hour)}
+		der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	want.AppendCertsFromPEM(text)
+	s, err := newService(Config{CAFile: writeFile(t, "ca.pem", string(text), 0o600)}, time.Now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if config := s.http.Transport.(*http.Transport).TLSClientConfig; config.InsecureSkipVerify || !want.Equal(config.RootCAs) {
+		t.Error("got other trusted authorities, want exactly the two of the file")
 	}
 }
 
