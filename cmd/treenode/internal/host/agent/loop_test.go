@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -224,3 +225,40 @@ func TestFullGPU(t *testing.T) {
 	l.Once = true
 	pass("with --once", full(), wire.GPUUnclaimed)
 }
+
+func TestLengthOfAPause(t *testing.T) {
+	const exitAfter = 2*time.Minute + exitPollInterval/2
+	process := wire.UnclaimedUse{PID: 1}
+	for name, test := range map[string]struct {
+		err   error
+		found unclaimed
+		want  time.Duration
+	}{
+		"nothing":                  {want: time.Hour},
+		"a failure":                {err: context.DeadlineExceeded, want: maxRetryDelay},
+		"a full GPU":               {found: unclaimed{full: []string{"0"}}, want: maxRetryDelay},
+		"a job without its claim":  {found: unclaimed{uses: []wire.UnclaimedUse{process, {Job: true, PID: 3}}}, want: maxRetryDelay},
+		"a lock without a process": {found: unclaimed{uses: []wire.UnclaimedUse{process, {}}}, want: maxRetryDelay},
+		"a process that stays":     {found: unclaimed{uses: []wire.UnclaimedUse{process}, pids: []int{1}}, want: time.Hour},
+		"a process that exits":     {found: unclaimed{pids: []int{2}}, want: exitAfter.Round(exitPollInterval)},
+		"one of three exits":       {found: unclaimed{pids: []int{1, 2, 3}}, want: exitAfter.Round(exitPollInterval)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			l := &loop{Config: Config{Interval: time.Hour}, err: test.err, report: Report{unclaimed: test.found}}
+			l.system = System{Clock: SystemClock{}, Processes: exitingProcess{pid: 2, at: began.Add(exitAfter)}}
+			if next := must(l.pause(t.Context()))(t); next != reading || time.Since(began) != test.want {
+				t.Errorf("%s: got state %d after %v, want state %d after %v", name, next, time.Since(began), reading, test.want)
+			}
+		})
+	}
+}
+
+// exitingProcess is a machine on which one process exits.
+type exitingProcess struct {
+	Processes
+	pid int
+	at  time.Time
+}
+
+func (e exitingProcess) Running(pid int) bool { return pid != e.pid || time.Now().Before(e.at) }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/client"
@@ -75,6 +76,50 @@ func TestFindTwin(t *testing.T) {
 		twin := must(FindTwin(t.Context(), l.agent(test.machine.HostName), wanted))(t)
 		if (twin == nil) != (test.want == "") || (twin != nil && twin.Host != test.want) {
 			t.Errorf("%s: got the twin %+v, want the host %q", test.machine.HostName, twin, test.want)
+		}
+	}
+}
+
+func TestFindTwinWithoutGPUs(t *testing.T) {
+	l := newLab(t)
+	host := func(name string, ids ...string) []wire.PopulateProvider {
+		tree := must(new(hardware.Machine).Providers(hardware.Options{HostName: name}))(t)
+		tree[0].Resources[hardware.ClassID] = append(tree[0].Resources[hardware.ClassID], withIDs(ids...)[hardware.ClassID]...)
+		return tree
+	}
+	tree := client.NewTree(l.admin)
+	noError(t, tree.Populate(host("box", "board:1", "net:a", "net:b")...))
+	must(tree.Commit(t.Context(), client.CreateMissing()))(t)
+	c := l.agent("new")
+	for ids, want := range map[string]bool{
+		"net:b":             true,
+		"net:c net:a net:b": true,
+		"board:1":           true,
+		"net:a net:c":       false, // a series of management controllers has one address
+		"board:1 net:c":     false,
+		"board:2":           false,
+	} {
+		if twin := must(FindTwin(t.Context(), c, host("new", strings.Fields(ids)...)))(t); (twin != nil) != want {
+			t.Errorf("%s: got the twin %+v, want one: %t", ids, twin, want)
+		}
+	}
+}
+
+func TestSameMachine(t *testing.T) {
+	for _, test := range []struct {
+		a, b string
+		want bool
+	}{
+		{"host:1 net:a net:b", "host:2 net:c net:b", true},
+		{"host:1 board:1 net:a", "host:1 board:1 net:b", false},
+		{"board:1 net:a", "board:2 net:a", true},
+		{"board:1 net:a", "board:2", false},
+		{"board:1 net:a", "board:1", true},
+		{"board:1 net:a", "host:1", true},
+	} {
+		a, b := strings.Fields(test.a), strings.Fields(test.b)
+		if got, reversed := sameMachine(a, b), sameMachine(b, a); got != test.want || reversed != test.want {
+			t.Errorf("%q and %q: got %t, and %t in reverse; want %t", a, b, got, reversed, test.want)
 		}
 	}
 }
