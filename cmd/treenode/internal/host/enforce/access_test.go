@@ -1,11 +1,13 @@
 package enforce
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 )
 
 func TestMisused(t *testing.T) {
@@ -50,5 +52,25 @@ func TestLimitWarning(t *testing.T) {
 	}
 	if got := limitWarning(origin, guard.Unlimited, limit); got != "" {
 		t.Errorf("without a limit: got %q, want no warning", got)
+	}
+}
+
+func TestMinorOf(t *testing.T) {
+	for file, want := range map[string]int{"/dev/nvidia0": 0, "/dev/nvidia12": 12, "/dev/nvidiactl": -1, "/dev/nvidia-uvm": -1, "3": -1} {
+		if got, ok := minorOf(file); ok != (want >= 0) || (ok && got != want) {
+			t.Errorf("%s: got %d, %t; want %d", file, got, ok, want)
+		}
+	}
+}
+
+func TestDriverErrorsKeepTheirKind(t *testing.T) {
+	relayed := func(err error) error { return newDriverResult(nvsmi.Report{}, err).err() }
+	for _, want := range []error{nil, nvsmi.ErrNotInstalled, nvsmi.ErrTimeout, &nvsmi.OutputError{Fault: nvsmi.Mismatch}} {
+		if got := relayed(want); !errors.Is(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	if relayed(errors.New("killed")) == nil {
+		t.Error("got no error for an unknown failure, want one")
 	}
 }

@@ -1,8 +1,11 @@
 package enforce
 
 import (
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
 )
@@ -30,5 +33,29 @@ func TestMovingStraysBackNeedsNoCluster(t *testing.T) {
 	a := startAgent(t)
 	if _, err := call(t.Context(), a.RunDir, request{Op: guard.OpReturn, Claim: "11111111-1111-4111-8111-111111111111"}, 0); err != nil {
 		t.Errorf("got %v, want the response of a guard that has the job's scope", err)
+	}
+}
+
+func TestWhenStraysAreAskedBack(t *testing.T) {
+	fresh, old, foreign := guard.Member{PID: 1, Movable: true}, guard.Member{PID: 2, Movable: true}, guard.Member{PID: 3}
+	for name, test := range map[string]struct {
+		strays  []guard.Member
+		failure error
+		elapsed time.Duration // since the last request
+		want    bool
+	}{
+		"a new one among others":    {strays: []guard.Member{old, fresh, {PID: 4}}, want: true},
+		"an old one, too early":     {strays: []guard.Member{old, foreign}},
+		"an old one among others":   {strays: []guard.Member{old, foreign}, elapsed: returnInterval, want: true},
+		"none that can be moved":    {strays: []guard.Member{foreign}, elapsed: returnInterval},
+		"none, but after a failure": {failure: errOff, elapsed: returnInterval, want: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &strayWatcher{stderr: io.Discard, failure: test.failure, askedAt: time.Now().Add(-test.elapsed)}
+			w.attempts = map[int]int{old.PID: quickAttempts, foreign.PID: quickAttempts}
+			if w.askForReturn(t.Context(), test.strays); (w.response != nil) != test.want {
+				t.Errorf("%s: got a request: %t, want %t", name, w.response != nil, test.want)
+			}
+		})
 	}
 }
