@@ -209,3 +209,13 @@ func TestHoldersNotVisible(t *testing.T) {
 		t.Errorf("Holders() = %q, want \"a process of another user\"", got)
 	}
 }
+
+func TestOnlyDevicesAreReportedWithoutALock(t *testing.T) {
+	t.Parallel()
+	l, _ := open(t, newDir(t), []Device{{Provider: "new/a"}, exclusiveCard[0], {Provider: "new/b"}, {Provider: "new/node", Class: "VCPU"}})
+	for provider, want := range map[string]bool{"new/a": true, "new/b": true, cardUUID: false, "new/node": false} {
+		if got := l.Missing(provider); got != want {
+			t.Errorf("Missing(%s) = %t, want %t", provider, got, want)
+		}
+	}
+}
