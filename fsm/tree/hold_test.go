@@ -153,3 +153,19 @@ func TestHoldWithLeaseAndTime(t *testing.T) {
 	equal(t, "hold", holdOf(t, s, absent), Hold{Until: now + 60*second, Lease: 30, Fence: 2, Revision: 2})
 	equal(t, "holds after the lease", mustApply(t, s, EndHolds{[]EndedHold{{testUUID(absent), 2}}}).NumHolds(), 0)
 }
+
+// Without its terms, a backfilled claim could delay the claim whose reservation it uses.
+func TestHoldKeepsItsTermsAndHolder(t *testing.T) {
+	terms := HoldTerms{Grace: 5, Backfill: true}
+	s := mustApply(t, sample(t).WithRules(RulesNewest), append(leasedJob(), holdOp(absent, 100, 30), SetHoldTerms{job, terms})...)
+	for name, next := range map[string]*State{
+		"an extension":    mustApply(t, s, holdOp(absent, 200, 30)),
+		"new allocations": mustApply(t, s, claimOp(absent, alloc("numa0", "VCPU", 1))),
+		"an objection":    mustApply(t, s, WithdrawIdleNotice{job, true}),
+		"a resumption":    mustApply(t, expire(t, s), Resume{job}),
+	} {
+		equal(t, "the terms after "+name, holdOf(t, next, absent).HoldTerms, terms)
+		equal(t, "the holder after "+name, next.HolderOf(job), s.HolderOf(job))
+	}
+	equal(t, "a handover to nobody", mustReject(t, s, HandOver{job, s.HolderOf(job), 0}).Code, CodeInvalid)
+}

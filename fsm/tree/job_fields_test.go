@@ -123,3 +123,39 @@ func TestCanceledByOwner(t *testing.T) {
 		equal(t, name, c.s.CanceledByOwner(j), c.want)
 	}
 }
+
+func TestJobToDropDoesNotDependOnNames(t *testing.T) {
+	ann, bob, cyd := JobSpec{User: "ann"}, JobSpec{User: "bob"}, JobSpec{User: "cyd"}
+	for name, c := range map[string]struct {
+		ended []JobSpec // their IDs count down to 1
+		want  JobID
+	}{
+		"the first name":             {[]JobSpec{cyd, bob, ann, ann}, 2},
+		"the middle name":            {[]JobSpec{cyd, ann, bob, bob, bob, cyd}, 4},
+		"the last name":              {[]JobSpec{ann, cyd, bob, cyd}, 3},
+		"a tie":                      {[]JobSpec{bob, ann}, 1},
+		"the start of another name":  {[]JobSpec{{User: "anna"}, ann, ann}, 2},
+		"logins without users":       {[]JobSpec{{Login: "ann"}, {Login: "bob"}, {Login: "bob"}}, 2},
+		"a user with several logins": {[]JobSpec{ann, {User: "bob", Login: "x"}, {User: "bob", Login: "y"}}, 2},
+		"a name in two projects":     {[]JobSpec{ann, {Project: "p", User: "ann"}, {Project: "p", User: "ann"}}, 2},
+	} {
+		var ops []Op
+		for i, spec := range c.ended {
+			spec.ID = JobID(len(c.ended) - i) //nolint:gosec // small numbers
+			ops = append(ops, EndJob{Job: spec, State: JobCanceled})
+		}
+		d := draft{tables: &mustApply(t, New().WithRules(RulesEighth), ops...).tables}
+		equal(t, "the job to drop with "+name, d.jobToDrop(), c.want)
+	}
+}
+
+// After a restore, two retries of one job may run. Neither may lose its outcome.
+func TestSecondUnrecordedRetryKeepsItsOutcome(t *testing.T) {
+	end := func(id JobID, retryOf string) Op {
+		return EndJob{Job: JobSpec{ID: id, Fields: train.Fields.With(FieldRetryOf, retryOf)}, State: JobCanceled}
+	}
+	s := mustApply(t, New().WithRules(RulesEighth), end(1, ""), end(2, "00000001"), end(3, "00000001"), end(4, "00000009"))
+	old, _ := s.Job(1)
+	equal(t, "the retry", old.RetriedAs, 2)
+	equal(t, "totals", s.JobTotals(), JobTotals{JobCanceled: 4})
+}

@@ -372,3 +372,30 @@ func TestCancelJobsOnTimedClaim(t *testing.T) {
 		}
 	}
 }
+
+// An operator's job may have started with a record that another user has added under its ID.
+func TestRightsToAJobMustExtendToItsClaim(t *testing.T) {
+	for owner, want := range map[string]bool{train.User: true, "root": false} {
+		s := mustApply(t, sample(t).WithRules(RulesNewest), SubmitJob{Job: train}, claimAs(train.Project, owner, absent, 1), lease(absent, 30), startTrain)
+		for name, s := range map[string]*State{"running": s, "expired": expire(t, s)} {
+			j, _ := s.Job(train.ID)
+			for user, want := range map[string]bool{train.User: want, "root": false} {
+				got := s.ReachesJob(&Caller{User: user, Project: train.Project, Action: WriteOwnClaims}, j)
+				equal(t, fmt.Sprintf("%s reaches a job with the %s claim of %s", user, name, owner), got, want)
+			}
+		}
+	}
+}
+
+func TestRecordHasTheWholeOutcome(t *testing.T) {
+	end := endTrain(JobFailed)
+	end.Reason, end.GPUUse = "out of memory", GPUUse{true, 80, 1024}
+	want := Job{
+		JobSpec: train, State: JobFailed, ExitCode: 3, Reason: end.Reason, Consumer: job, Machine: "host",
+		Submitted: now, Started: now, Ended: now, EndNumber: 1, GPUUse: end.GPUUse,
+	}
+	for name, s := range map[string]*State{"running": mustApply(t, waitingJob(t), startTrain), "waiting": waitingJob(t), "missing": sample(t)} {
+		got, _ := mustApply(t, s, end).Job(train.ID)
+		equal(t, "the end of a "+name+" record", *got, want)
+	}
+}

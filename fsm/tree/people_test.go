@@ -163,3 +163,15 @@ func TestCallerMustKeepTheAccount(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeOfUserLimits(t *testing.T) {
+	s := New().WithRules(RulesNewest)
+	for limit, want := range map[SetUserLimit]Code{
+		{"ann", "VCPU", 0}: 0, {"ann", "VCPU", maxLimitAmount}: 0, {"ann", DurationClass, 1}: 0, {"ann", DurationClass, maxDurationSeconds}: 0,
+		{"ann", DurationClass, NoLimit}: 0, {"ann", "VCPU", NoLimit - 1}: CodeInvalid, {"ann", "VCPU", maxLimitAmount + 1}: CodeInvalid,
+		{"ann", DurationClass, 0}: CodeInvalid, {"ann", DurationClass, maxDurationSeconds + 1}: CodeInvalid,
+		{"ann", IdleClass, maxDurationSeconds + 1}: CodeInvalid, {"", "VCPU", 1}: CodeInvalid, {"a\x00", "VCPU", 1}: CodeInvalid, {"\xff", "VCPU", 1}: CodeInvalid,
+	} {
+		equal(t, Summary(limit), codeOf(s, Txn{Ops: []Op{limit}}), want)
+	}
+}

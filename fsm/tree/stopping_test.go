@@ -55,3 +55,16 @@ func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
 		t.Errorf("got the allocations %+v, want those of both jobs, %+v", got[0].Allocations, all)
 	}
 }
+
+func TestStoppingJobsOccupyAllThatWasReleased(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), claimOp(absent, alloc("numa1", "VCPU", 3), alloc("host", "MEMORY_MB", 64)),
+		lease(absent, 30), SetDetails{Consumer: job, Details: Details{PID: 7}})
+	s = mustApply(t, s, claimOp(110, alloc("numa1", "VCPU", 1)), Release{[]UUID{job, testUUID(guest)}}, claimOp(tunnel, alloc("numa0", "VCPU", 1)))
+	got := map[string]int64{}
+	for r := range s.Stopping() {
+		for _, a := range r.Allocations {
+			got[a.Class] += a.Amount
+		}
+	}
+	equal(t, "the occupied amounts", got, map[string]int64{"VCPU": 5, "MEMORY_MB": 64, "DISK_GB": 10})
+}

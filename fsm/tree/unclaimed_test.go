@@ -55,3 +55,69 @@ func TestReportedProcessGetsItsOwnClaim(t *testing.T) {
 		}
 	}
 }
+
+func TestBestMatch(t *testing.T) {
+	device, host := testUUID(4), testUUID(1)
+	use := UnclaimedUse{Job: true, PID: 7, User: "eva", Providers: []UUID{testUUID(3), device}}
+	// Record 2 has expired later than record 1.
+	for name, c := range map[string]struct {
+		first, second ExpiredClaim
+		want          int
+	}{
+		"the process before a running job": {ExpiredClaim{Details: Details{PID: 7}}, ExpiredClaim{RunsOn: host}, 1},
+		"a running job before a later one": {ExpiredClaim{RunsOn: host, Details: Details{PID: 8, Login: "eva"}}, ExpiredClaim{}, 1},
+		"the later of two":                 {ExpiredClaim{}, ExpiredClaim{}, 2},
+		"a job that is absent":             {ExpiredClaim{}, ExpiredClaim{Absent: true}, 1},
+		"another person's running job":     {ExpiredClaim{}, ExpiredClaim{RunsOn: host, Details: Details{PID: 8, Login: "bob"}}, 1},
+	} {
+		records := []*ExpiredClaim{&c.first, &c.second}
+		for i, r := range records {
+			r.Consumer, r.Expired = testUUID(i+1), Time(i+1)
+			r.Allocations = []AllocationOf{{Provider: ByUUID(host)}, {Provider: ByUUID(device)}}
+		}
+		for range 2 {
+			equal(t, name, use.bestMatch(records, RulesNewest), testUUID(c.want))
+			slices.Reverse(records)
+		}
+	}
+}
+
+func TestEveryChangeOfAReportIsNews(t *testing.T) {
+	report := func(u UnclaimedUse) SetUnclaimed { return SetUnclaimed{ByName("host"), []UnclaimedUse{{PID: 1}, u}} }
+	s := mustApply(t, sample(t).WithRules(RulesNewest), report(UnclaimedUse{PID: 7}))
+	for name, u := range map[string]UnclaimedUse{
+		"kind": {PID: 7, Job: true}, "consumer": {PID: 7, Consumer: job}, "process": {PID: 8}, "user": {PID: 7, User: "eva"},
+		"command": {PID: 7, Command: "python"}, "device": {PID: 7, Providers: []UUID{testUUID(4)}},
+	} {
+		equal(t, "another "+name+" is news", report(u).IsNews(s, now), true)
+	}
+	equal(t, "an invalid command", mustReject(t, s, report(UnclaimedUse{Command: "\x00"})).Code, CodeInvalid)
+	equal(t, "too many processes", mustReject(t, s, SetUnclaimed{ByName("host"), make([]UnclaimedUse, MaxUnclaimedUses+1)}).Code, CodeInvalid)
+}
+
+func TestJobOnSilentHostRunsUntilTheLastHeartbeat(t *testing.T) {
+	const heard, later = now + 20*second, now + 100*second
+	s := mustApply(t, expiredJob(t).WithRules(RulesNewest), SetUnclaimed{ByName("host"), []UnclaimedUse{{Job: true, Consumer: job}}})
+	r, _ := s.ExpiredClaim(job)
+	equal(t, "with heartbeats", s.RunsUntil(r, later), later)
+	s = applyAt(t, s, later, SetPulses{[]PulseOf{pulse(1, 60, heard)}})
+	equal(t, "without heartbeats", s.RunsUntil(r, later), heard)
+	b := s.Batch()
+	if _, err := b.ShiftTimes(later-second, Shift{By: -second, Since: now + 10*second}); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "after a correction of the time", b.State().RunsUntil(r, later), heard-second)
+}
+
+func TestExpiredClaimsOnSeveralHosts(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), SetPulses{[]PulseOf{pulse(5, 60, 0)}})
+	cpu, disk := alloc("numa1", "VCPU", 1), alloc("storage", "DISK_GB", 10)
+	for i, claim := range []Claim{claimOp(110, cpu, disk), claimOp(112, cpu), claimOp(111, cpu)} {
+		id := claim.Consumers[0].Consumer
+		s = applyAt(t, s, now+Time(i), claim, SetHold{Consumer: id, Lease: 30}, EndHolds{[]EndedHold{{id, s.Revision() + 1}}})
+		r, _ := s.ExpiredClaim(id)
+		equal(t, id.String()+" may run", s.MayRun(r), i == 0) // only the storage has an agent
+	}
+	equal(t, "the latest expiry on the host", s.LatestExpiryOn(mustFind(t, s, "host")), now+2)
+	equal(t, "the latest expiry on the storage", s.LatestExpiryOn(mustFind(t, s, "storage")), now)
+}
