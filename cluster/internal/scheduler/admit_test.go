@@ -132,6 +132,8 @@ func TestClaimsThatDifferAreNotTheSame(t *testing.T) {
 	for name, change := range map[string]option{
 		"duration": lasts(time.Hour), "grace": grace(60), "lease": func(c *testClaim) { c.choice.Lease++ }, "project": project("q"),
 		"user": by("ann"), "machine": below(1), "count": count(2), "trait": trait("CUSTOM_FAST"), "class": also("VCPU", 1),
+		"level": func(c *testClaim) { c.choice.Level = "rack" }, "grouping": func(c *testClaim) { c.choice.Together = true },
+		"login": func(c *testClaim) { c.choice.Details.Login = "ann" },
 	} {
 		if claim().SameAs(claim(change)) {
 			t.Errorf("claims with another %s are the same, want them to differ", name)

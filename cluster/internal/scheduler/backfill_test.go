@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -356,6 +357,23 @@ func TestNestedClaimWaitsForOtherReservations(t *testing.T) {
 	})
 }
 
+// Of several reservations, a nested claim gets only those that wait for its job, even if the search prefers another machine.
+func TestNestedClaimChoosesAmongReservations(t *testing.T) {
+	for own := 1; own <= 2; own++ {
+		inBothOrders(t, 2, 2, func(_ *testing.T, f *farm) {
+			f.join("outer", 1, below(own))
+			f.join("other", 1, below(3-own))
+			f.join("behind outer", 2, below(own))
+			f.join("behind other", 2, below(3-own))
+			f.want("at first", f.serve(), "outer other")
+			f.join("inner", 1, f.inside("outer"))
+			f.want("with the nested claim", f.serve(), "inner")
+			f.release("other")
+			f.want("after the other job", f.serve(), "behind other")
+		})
+	}
+}
+
 // Each reservation waits for a job whose nested claim needs the other reservation.
 func TestCrossedNestedClaims(t *testing.T) {
 	inBothOrders(t, 2, 2, func(_ *testing.T, f *farm) {
@@ -653,4 +671,62 @@ func TestReservationLeavesGPUThatLosesItsTrait(t *testing.T) {
 	f.want("with the trait on m2", f.serve(), "any")
 	f.release("both on m2")
 	f.want("after the job on m2", f.serve(), "second")
+}
+
+// A limit of 8 is used by 2 for an hour and by 1 for two hours. Two stuck shares of 1 are kept for three hours, and a share of 3
+// for five.
+func TestTimesUnderALimitWithSeveralShares(t *testing.T) {
+	f, key := newFarm(t, 1, 8), limitKey{project: "p", class: gpu}
+	f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 8})
+	f.join("two hours", 1, lasts(2*time.Hour))
+	f.join("an hour", 2, lasts(time.Hour))
+	f.join("of another project", 1, project("q"))
+	f.serve()
+	r := f.scheduler.begin(f.input(), f)
+	in := func(hours tree.Time) tree.Time { return f.at + hours*hour }
+	for _, s := range []*share{{parts: []limitPart{{key, 1}}, room: in(3), stuck: true}, {parts: []limitPart{{key, 3}}, room: in(5)}, {parts: []limitPart{{key, 1}}, room: in(3), stuck: true}} {
+		s.owner = f.join("", s.parts[0].amount)
+		r.setAside(s)
+	}
+	r.timeShares()
+	for _, c := range []struct {
+		amount       int64
+		nested       bool
+		room, latest tree.Time
+	}{
+		{0, false, 0, never}, {1, false, in(1), in(5)}, {3, false, in(2), in(5)}, {4, false, in(3), in(3)}, {5, false, in(3), in(3)}, {6, false, in(5), 0},
+		{2, true, 0, never}, {3, true, in(1), in(5)}, {5, true, in(2), in(5)},
+	} {
+		if room, latest := r.roomUnder(limitPart{key, c.amount}, c.nested), r.latestEndUnder(key, c.amount, c.nested); room != c.room || latest != c.latest {
+			t.Errorf("got room at %d and the latest end %d, want %+v", room, latest, c)
+		}
+	}
+	if got := r.shares.total(key, true); got != 3 {
+		t.Errorf("a nested claim must leave %d to others, want 3", got)
+	}
+}
+
+func TestEndOfAWaitingClaim(t *testing.T) {
+	for _, c := range []struct {
+		duration, longest tree.Time
+		lease             uint32
+		want              tree.Time
+	}{
+		{0, 0, 30, never}, {hour, 0, 30, hour + 5*second}, {0, hour, 30, hour}, {hour, hour, 30, hour},
+		{hour, 2 * hour, 30, hour + 5*second}, {0, hour, 0, never},
+	} {
+		claim := NewClaim(&candidates.Choice{For: int64(c.duration), Lease: c.lease, Terms: tree.HoldTerms{Grace: 5}})
+		if got := claim.end(0, int64(c.longest)); got != c.want {
+			t.Errorf("got the end %d, want %+v", got, c)
+		}
+	}
+}
+
+// Limits and the fair order count the totals.
+func TestClaimSumsItsGroupsAndConsumers(t *testing.T) {
+	group := candidates.Group{Resources: []candidates.Resource{{Class: "VCPU", Amount: 4}, {Class: gpu, Amount: 1}}}
+	c := NewClaim(&candidates.Choice{Request: candidates.Request{Groups: []candidates.Group{group, group}}, Consumers: make([]tree.ConsumerClaim, 3)})
+	if want := []candidates.Resource{{Class: "VCPU", Amount: 24}, {Class: gpu, Amount: 6}}; !slices.Equal(c.Amounts(), want) || c.GPUs() != 6 {
+		t.Errorf("got %v with %d GPUs, want %v", c.Amounts(), c.GPUs(), want)
+	}
 }
