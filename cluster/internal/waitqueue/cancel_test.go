@@ -195,3 +195,28 @@ func TestRemovedUserGetsNothingThatTheRemovalFrees(t *testing.T) {
 		})
 	}
 }
+
+// Cancellations select by these, so a wrong match would end another person's wait.
+func TestWhoOwnsAWaitingClaim(t *testing.T) {
+	ann := Owner{User: "ann", Login: "a"}
+	for _, c := range []struct {
+		owner       Owner
+		user, login string
+		want        bool
+	}{
+		{ann, "ann", "b", true}, {ann, "bob", "a", false}, {ann, "", "a", true}, {ann, "unknown", "a", true}, {ann, "unknown", "b", false},
+		{Owner{User: "ann"}, "", "", false}, {Owner{Login: "a"}, "", "b", false}, {Owner{User: "unknown"}, "unknown", "b", true},
+	} {
+		if got := c.owner.Matches(c.user, c.login); got != c.want {
+			t.Errorf("got %t, want %+v", got, c)
+		}
+	}
+	for _, other := range []Item{{ID: "a"}, {Project: "a"}, {User: "a"}, {Login: "a"}} {
+		if other.isSameJob(&Item{}) {
+			t.Errorf("%+v is the same job as the zero item, want another", other)
+		}
+	}
+	if err := new(Queue).checkCancellation(Cancellation{OwnOnly: true}, &Item{}); errs.CodeIn(err) != errs.Forbidden {
+		t.Errorf("a caller without a name cancels a claim without a user: got %v, want forbidden", err)
+	}
+}

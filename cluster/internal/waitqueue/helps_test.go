@@ -2,6 +2,7 @@ package waitqueue
 
 import (
 	"cmp"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -101,5 +102,38 @@ func TestExpectedStartFollowsNotice(t *testing.T) {
 		r.apply(tree.StopIdle{Consumer: ann.consumer, Revision: hold.Revision})
 		wantStart("after the stop", 0)
 		(&visitor{rig: r, user: "cyd", gpus: 1, lasts: 2 * time.Hour}).want(false, "beside the job that is stopped for Bob")
+	})
+}
+
+func TestDemandCountsClientsThatArePresent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := line(t, 4, 4)
+		submitted := func(user string) *visitor {
+			return &visitor{rig: ann.rig, user: user, gpus: 4, job: "0000000d", submits: true}
+		}
+		submitted("eva").want(false, "before she leaves")
+		stay(ExpireAfter+2*time.Second, ann, submitted("cyd"), submitted("dan"), submitted("cyd"))
+		got, err := ann.queue.Demand(t.Context())
+		if want := (Demand{4, map[string]int{"cyd": 2, "dan": 1}}); !reflect.DeepEqual(got, want) || err != nil {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+		holder.release()
+		ann.want(true, "after the release")
+	})
+}
+
+// Only the end of the owner's own claims is of no use to a submitted job.
+func TestSubmittedJobIsHelpedByAnyClaimOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		ann, bob := &visitor{rig: r, user: "ann", gpus: 2}, &visitor{rig: r, user: "bob", gpus: 2}
+		ann.want(true, "on an idle machine")
+		bob.want(true, "beside Ann")
+		(&visitor{rig: r, user: "ann", gpus: 4, job: "0000000d", submits: true}).want(false, "on a full machine")
+		for _, more := range [][]tree.UUID{{ann.consumer, bob.consumer}, {bob.consumer, ann.consumer}} {
+			if got, err := r.queue.Helps(t.Context(), nil, more); !got || err != nil {
+				t.Errorf("got %t, %v; want true", got, err)
+			}
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,4 +97,40 @@ func TestReleasedGPUsAreOfferedOnceAllJobsHaveStopped(t *testing.T) {
 			ann.want(true, "after the last job's report, or after one lease")
 		})
 	}
+}
+
+func TestReservedListsWhatOthersCannotGet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		holder, ann := &visitor{rig: r, user: "holder", gpus: 1}, &visitor{rig: r, user: "ann", gpus: 4}
+		holder.want(true, "on an idle machine")
+		stay(time.Second, ann)
+		wantReserved := func(when string, want int) {
+			t.Helper()
+			all, err := r.queue.Reserved(t.Context())
+			if len(all) != want || err != nil || slices.ContainsFunc(all, func(a Reserved) bool { return a.User != "ann" }) {
+				t.Errorf("%s: got %+v, %v; want %d GPUs for Ann", when, all, err, want)
+			}
+		}
+		wantReserved("beside the holder", 3)
+		holder.release()
+		(&visitor{rig: r, user: "bob", gpus: 1}).want(false, "between two polls of Ann")
+		wantReserved("between two polls", 4)
+	})
+}
+
+// A client whose response was lost learns of its claim only after the lease has run out.
+func TestExpiredClaimCanBeRefusedWhileItsPlaceIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, _, _ := line(t, 4, 4)
+		c, _ := holder.view.Load().Tree.FindConsumer(holder.consumer)
+		hold, _ := c.Hold()
+		holder.apply(tree.EndHolds{Holds: []tree.EndedHold{{Consumer: holder.consumer, Revision: hold.Revision}}})
+		for age, want := range map[time.Duration]bool{KeepPlaceFor: true, KeepPlaceFor + time.Second: false} {
+			r, _ := refusalOf(holder.view.Load().Tree, holder.consumer, c.CreatedAt()+tree.Time(age.Microseconds()))
+			if got := r != nil && r.user == holder.user && len(r.allocations) == 4; got != want {
+				t.Errorf("after %v: got %+v, want a refusal of the holder's GPUs: %t", age, r, want)
+			}
+		}
+	})
 }

@@ -194,3 +194,67 @@ func TestCopyOfAnsweredRequestMakesNoClaim(t *testing.T) {
 		}
 	}
 }
+
+func TestProposalsThatKeepFailingCostNoPlace(t *testing.T) {
+	for code, want := range map[tree.Code]int{tree.CodeCapacityExceeded: maxConflicts, tree.CodeAccountChanged: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			holder, ann, _ := line(t, 4, 4)
+			holder.release()
+			request, proposals := ann.request(), 0
+			choose := request.Choose
+			request.Timeout = PollTimeout
+			request.Choose = func(in Input) (Decision, error) {
+				d, err := choose(in)
+				d.Propose = func() (func(context.Context) (fsm.Result, error), error) {
+					proposals++
+					return func(context.Context) (fsm.Result, error) { return fsm.Result{Refused: &tree.Error{Code: code}}, nil }, nil
+				}
+				return d, err
+			}
+			if got := <-ann.start(t.Context(), request); got.waiting != nil || proposals != want {
+				t.Errorf("%v: got %+v after %d proposals, want a failure after %d", code, got, proposals, want)
+			}
+			ann.wantOrder("ann", "bob")
+			ann.want(true, "at her next request")
+		})
+	}
+}
+
+// A request that an earlier attempt has executed gets that result.
+func TestStoredResultEndsTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, bob := line(t, 4, 4)
+		holder.release()
+		request := ann.request()
+		request.Choose = func(Input) (Decision, error) { return Decision{Result: &fsm.Result{Index: 77}}, nil }
+		if got := <-ann.start(t.Context(), request); got.result.Index != 77 || got.err != nil {
+			t.Errorf("got %+v, want the stored result", got)
+		}
+		bob.want(true, "after Ann's wait has ended")
+	})
+}
+
+func TestInterruptedRequestThatDoesNotWaitKeepsNoRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, _ := line(t, 4, 4)
+		request := (&visitor{rig: ann.rig, user: "cyd", gpus: 4}).request()
+		request.NoWait, request.Timeout = true, PollTimeout
+		ctx, interrupt := context.WithCancel(t.Context())
+		done := ann.start(ctx, request)
+		interrupt()
+		<-done
+		ann.wantOrder("ann", "bob")
+	})
+}
+
+func TestStoppedQueueSendsClientsToTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ann, _ := line(t, 4, 4)
+		ann.stop()
+		synctest.Wait()
+		_, err := ann.queue.Demand(t.Context())
+		if got := <-ann.start(t.Context(), ann.request()); errs.CodeIn(got.err) != errs.NoLeader || errs.CodeIn(err) != errs.NoLeader {
+			t.Errorf("got %+v for a claim and %v for a query, want %s", got, err, errs.NoLeader)
+		}
+	})
+}

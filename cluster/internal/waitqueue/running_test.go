@@ -85,3 +85,50 @@ func TestJobMissingFromBackupGetsItsClaimBack(t *testing.T) {
 		}
 	})
 }
+
+// What a reported job occupies skips the queue, so nothing else may be in its transaction.
+func TestOnlyOccupiedAllocationsSkipTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holder, ann, _ := line(t, 4, 4)
+		job, host := tree.UUID{7}, tree.ByName("host")
+		ann.apply(tree.CreateProvider{UUID: tree.UUID{3}, Name: "other"}, tree.SetUnclaimed{Host: host, Uses: []tree.UnclaimedUse{
+			{PID: 1, Providers: []tree.UUID{gpuUUID(2)}},
+			{Job: true, Consumer: tree.UUID{8}, PID: 2, User: "cyd", Providers: []tree.UUID{gpuUUID(2)}},
+			{Job: true, Providers: []tree.UUID{gpuUUID(2)}},
+			{Job: true, Consumer: job, PID: 1, Providers: []tree.UUID{gpuUUID(0), gpuUUID(1)}},
+		}})
+		own := tree.ConsumerClaim{Consumer: job, Allocations: []tree.AllocationOf{
+			{Provider: host, Class: "VCPU"}, {Provider: tree.ByName("other"), Class: "VCPU"},
+			{Provider: tree.ByName("gpu0"), Class: "PGPU"}, {Provider: tree.ByName("gpu1"), Class: "PGPU"}, {Provider: tree.ByName("gpu2"), Class: "PGPU"},
+		}}
+		claim, lease := tree.Claim{Consumers: []tree.ConsumerClaim{own}}, tree.SetHold{Consumer: job, Lease: 30}
+		process := tree.SetDetails{Consumer: job, Details: tree.Details{PID: 1, Login: "cyd"}}
+		existing := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: holder.consumer, Allocations: own.Allocations}}}
+		for name, c := range map[string]struct {
+			ops  []tree.Op
+			left int
+		}{
+			"a new lease":        {[]tree.Op{claim, lease}, 2},
+			"a name and details": {[]tree.Op{claim, lease, tree.SetName{}, process}, 2},
+			"no hold":            {[]tree.Op{claim}, 5},
+			"a timed claim":      {[]tree.Op{claim, tree.SetHold{Consumer: job, For: 1e6}}, 5},
+			"a removed lease":    {[]tree.Op{claim, lease, tree.SetHold{Consumer: job}}, 5},
+			"another's lease":    {[]tree.Op{claim, tree.SetHold{Consumer: tree.UUID{8}, Lease: 30}}, 5},
+			"a second claim":     {[]tree.Op{claim, lease, claim}, 5},
+			"a second consumer":  {[]tree.Op{tree.Claim{Consumers: []tree.ConsumerClaim{own, {}}}, lease}, 5},
+			"an existing claim":  {[]tree.Op{existing, tree.SetHold{Consumer: holder.consumer, Lease: 30}, process}, 5},
+		} {
+			numAllocations := func(ops []tree.Op) int {
+				first, _ := ops[0].(tree.Claim)
+				return len(first.Consumers[0].Allocations)
+			}
+			var txn tree.Txn
+			if err := ann.queue.do(t.Context(), func() { txn, _ = ann.queue.withoutOccupied(ann.view.Load().Tree, tree.Txn{Ops: c.ops}) }); err != nil {
+				t.Fatal(err)
+			}
+			if got, original := numAllocations(txn.Ops), numAllocations(c.ops); got != c.left || original != 5 {
+				t.Errorf("%s: got %d allocations to check and %d in the original, want %d and 5", name, got, original, c.left)
+			}
+		}
+	})
+}

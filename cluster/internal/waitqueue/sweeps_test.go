@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 func TestListHasEachPersonsFirstClaimAndMarksThoseAhead(t *testing.T) {
@@ -38,4 +40,24 @@ func TestListShowsOtherPeopleWhenOnePersonHasManyJobNames(t *testing.T) {
 	if got, want := fmt.Sprint(listed), "[{eva a} {eva b} {zoe a}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestHostsSelectClaimsThatMayUseThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, host, other := newRig(t), tree.UUID{2}, tree.UUID{3}
+		r.apply(tree.CreateProvider{UUID: other, Name: "other"})
+		for _, c := range []struct {
+			hosts Hosts
+			below tree.UUID
+			want  bool
+		}{
+			{Hosts{Below: []tree.UUID{other}}, tree.UUID{}, true}, {Hosts{Below: []tree.UUID{other}}, host, false},
+			{Hosts{Below: []tree.UUID{other, host}}, gpuUUID(1), true}, {Hosts{Below: []tree.UUID{gpuUUID(1)}}, host, true},
+			{Hosts{Patterns: []string{"x", "h*"}}, gpuUUID(1), true}, {Hosts{Patterns: []string{"gpu*"}}, host, false},
+		} {
+			if got := c.hosts.reach(r.view.Load().Tree, c.below); got != c.want {
+				t.Errorf("got %t, want %+v", got, c)
+			}
+		}
+	})
 }
