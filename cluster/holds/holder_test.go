@@ -1,10 +1,16 @@
 package holds
 
 import (
+	"context"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -41,4 +47,74 @@ func TestKeepalivesRoundTrip(t *testing.T) {
 			t.Errorf("got %v, %v from %d bytes; want %v from %d", got, err, len(b), s, size)
 		}
 	}
+}
+
+// A holder that is told of another's loss would stop its job.
+func TestCallersOfOneBatchGetTheirOwnResults(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		former, present, lost := Lease{id(1), 5}, Lease{id(1), 6}, Lease{Consumer: id(2)}
+		q := queue{send: func(_ context.Context, s keepalives) (batchResult, error) {
+			time.Sleep(time.Millisecond) // so that the later callers share a batch
+			return batchResult{gone: slices.DeleteFunc(slices.Clone(s.leases), func(l Lease) bool { return l == present })}, nil
+		}}
+		var callers sync.WaitGroup
+		for _, c := range []struct {
+			leases []Lease
+			want   []tree.UUID
+		}{{nil, nil}, {[]Lease{former, lost}, []tree.UUID{id(1), id(2)}}, {[]Lease{present}, nil}, {[]Lease{present, lost}, []tree.UUID{id(2)}}} {
+			callers.Go(func() {
+				if got, err := q.submit(t.Context(), keepalives{leases: c.leases}); !slices.Equal(got.Gone, c.want) || err != nil {
+					t.Errorf("%v: got %v gone, %v; want %v", c.leases, got.Gone, err, c.want)
+				}
+			})
+			synctest.Wait()
+		}
+		callers.Wait()
+	})
+}
+
+func TestExpiriesBeyondOneEntryAreAllWritten(t *testing.T) {
+	var want, got []tree.EndedHold
+	for n := range 2*maxClaimsPerEntry + 1 {
+		want = append(want, tree.EndedHold{Consumer: id(n), Revision: 1})
+	}
+	entries := 0
+	k := New(Config{Write: func(op tree.Op) error {
+		end, _ := op.(tree.EndHolds)
+		got, entries = append(got, end.Holds...), entries+1
+		return nil
+	}})
+	k.releaseExpired(t.Context(), expired{holds: want})
+	if !slices.Equal(got, want) || entries != 3 {
+		t.Errorf("got %d expiries in %d entries, want each of %d once, in 3 entries", len(got), entries, len(want))
+	}
+}
+
+// cannedLeader is a node whose calls to the leader all have the same result.
+type cannedLeader struct {
+	*node
+	resp []byte
+	err  error
+}
+
+func (n cannedLeader) Call(context.Context, string, peer.Verb, []byte) ([]byte, error) {
+	return n.resp, n.err
+}
+
+// A holder must not take any of these for a renewal.
+func TestUnusableResponseRenewsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTestCluster(t)
+		w.leader = w.join("a")
+		b := w.join("b")
+		for want, leader := range map[errs.Code]cannedLeader{
+			errs.NotReady: {b, nil, &peer.Error{Code: peer.CodeBadRequest}}, errs.NoLeader: {b, nil, &peer.Error{Code: peer.CodeNotLeader}},
+			errs.Internal: {b, make([]byte, 7), nil}, errs.Invalid: {b, make([]byte, 8+idSize-1), nil},
+		} {
+			b.Others = leader
+			if _, err := b.sendToLeader(t.Context(), keepalives{leases: []Lease{{Consumer: id(1)}}}); errs.CodeIn(err) != want {
+				t.Errorf("got %v, want %s", err, want)
+			}
+		}
+	})
 }

@@ -143,3 +143,28 @@ func TestNetworkFaultThreshold(t *testing.T) {
 		}
 	})
 }
+
+// Heartbeats of a removed host must not keep the status of the others from being written.
+func TestRemovedHostHoldsUpNoOther(t *testing.T) {
+	w, term := newTestCluster(t), newTerm(t.Context())
+	host := w.addHost(1)
+	term.recordHeartbeats([]Beat{{id(2), 10}, {host, 10}})
+	got, _ := term.hostChanges(w.view.Tree, w.now())
+	if want := (tree.PulseOf{Provider: host, Pulse: tree.Pulse{Every: 10}}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %+v, want only %+v", got, want)
+	}
+}
+
+// A leader that has stalled has yet to process the heartbeats that arrived meanwhile.
+func TestStalledLeaderTakesNoHostOutOfService(t *testing.T) {
+	w, term := newTestCluster(t), newTerm(t.Context())
+	w.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: w.addHost(1), Pulse: tree.Pulse{Every: 10}}}})
+	term.hostChanges(w.view.Tree, w.now())
+	term.clock.elapsed += time.Minute
+	for want, responsive := range []bool{false, true} {
+		term.responsive = responsive
+		if got, _ := term.hostChanges(w.view.Tree, w.now()); len(got) != want {
+			t.Errorf("responsive: %t: got %+v, want %d silent hosts", responsive, got, want)
+		}
+	}
+}

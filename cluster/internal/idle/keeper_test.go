@@ -231,6 +231,30 @@ func TestKeeper(t *testing.T) {
 			},
 			[]string{"20: give a", "20: give b", "30: give c", "30: withdraw b", "46: stop a", "46: stop c"},
 		},
+		"the longest idle claim is chosen": {
+			func(l *lab) {
+				l.wanted = 0
+				l.run("b")
+				l.until(10)
+				l.run("a")
+				l.until(40)
+				l.wanted = 1
+			}, []string{"40: give b", "56: stop b"},
+		},
+		"a notice stays with its claim": {
+			func(l *lab) { l.silent = "a"; l.run("a"); l.run("b"); l.until(25); l.silent = "" }, []string{"20: give b", "36: stop b"},
+		},
+		"the agent is on the GPU's parent": {
+			func(l *lab) {
+				l.apply(tree.MoveProvider{Provider: tree.ByName("a"), Parent: tree.ByName("host")},
+					tree.SetPulses{Pulses: []tree.PulseOf{{Provider: providerOf("a")}, {Provider: providerOf("host"), Pulse: tree.Pulse{Every: 60}}}})
+				l.run("a")
+			},
+			[]string{"20: give a", "36: stop a"},
+		},
+		"a GPU that was shared": {
+			func(l *lab) { l.setRatio("a", 2); l.run("a"); l.run("ba"); l.setRatio("a", 1) }, nil,
+		},
 		"work or a failed driver": {
 			duringNotice(func(l *lab) { l.worked["a"] = time.Now() }),
 			[]string{"20: give a", "30: withdraw a", "50: give a", "66: stop a"},

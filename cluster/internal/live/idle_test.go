@@ -2,6 +2,7 @@ package live
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +84,39 @@ func TestHasJobUntilTheLastReportEnds(t *testing.T) {
 			if got := s.HasJob(claim); got != step.want {
 				t.Errorf("after step %d: got a job: %t, want %t", i, got, step.want)
 			}
+		}
+	})
+}
+
+func TestLeaderReportsIdleClaimsAndTheirJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ops []tree.Op
+		gpus, idle, busy := []tree.UUID{{1}, {2}, {3}}, tree.UUID{7}, tree.UUID{8}
+		one := func(i int) tree.AllocationOf {
+			return tree.AllocationOf{Provider: tree.ByUUID(gpus[i]), Class: "PGPU", Amount: 1}
+		}
+		for _, id := range gpus {
+			inventory := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
+			ops = append(ops, tree.CreateProvider{UUID: id, Name: id.String()},
+				tree.SetInventories{Provider: tree.ByUUID(id), Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: inventory}}})
+		}
+		s, send := newLeader(t, append(ops, tree.Claim{Consumers: []tree.ConsumerClaim{
+			{Consumer: busy, Allocations: []tree.AllocationOf{one(0)}}, {Consumer: idle, Allocations: []tree.AllocationOf{one(1), one(2)}},
+		}})...)
+		time.Sleep(minIdle)
+		s.SetSpared(map[tree.UUID]string{idle: "nobody waits", busy: "it works"})
+		report := []Sample{{Provider: gpus[0]}, {Provider: gpus[1], IdleSeconds: 900}, {Provider: gpus[2], IdleSeconds: 900}}
+		if got, want := send(Request{Report: report, UsageOf: gpus}).Spared, []Spared{{idle, "nobody waits"}}; !slices.Equal(got, want) {
+			t.Errorf("got the spared claims %+v, want %+v", got, want)
+		}
+		if got := send(Request{Idle: true}).Usage; len(got) != 2 {
+			t.Errorf("got the idle GPUs %+v, want two", got)
+		}
+		// Everybody may ask for all stops.
+		stop := JobStop{Consumer: idle, Host: "private", Command: "private", PID: 1, In: time.Minute, BeforeEnd: true}
+		got := send(Request{Stop: &stop, AllStops: true}).Stops
+		if stop.Host, stop.Command = "", ""; !slices.Equal(got, []JobStop{stop}) {
+			t.Errorf("got the stops %+v, want %+v", got, stop)
 		}
 	})
 }
