@@ -124,10 +124,8 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 		request.Question = q
 		return n.dryRun(ctx, request)
 	}
-	var names []string
 	totals := map[string]int64{}
 	for _, claimed := range outer {
-		names = append(names, claimed.Name)
 		for class, amount := range claimed.Amounts {
 			totals[class] += amount
 		}
@@ -149,6 +147,11 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 		return nil
 	case !fitsLater(rejection):
 		return nil
+	}
+	outer = n.withoutOtherTrees(ctx, outer, q.Below)
+	var names []string
+	for _, claimed := range outer {
+		names = append(names, claimed.Name)
 	}
 	rejection = n.dryRunBeside(ctx, request, queryWithClaims(q, outer, true))
 	if rejection != nil && rejection.Code == wire.CodeInvalid { // a member of the cluster is too old to avoid providers
@@ -177,6 +180,18 @@ func (n *Nest) checkOnce(ctx context.Context, request wire.FindClaim) error {
 		n.Warn("this command runs inside a job, and needs a device that is out of service; \"treenode status\" shows which")
 	}
 	return nil
+}
+
+// withoutOtherTrees removes the claimed providers that a request below the given provider cannot use, such as another
+// machine. Their amounts count against a limit, but take no room from the request. It removes none if it cannot tell.
+func (n *Nest) withoutOtherTrees(ctx context.Context, claims []devicelock.Claimed, below string) []devicelock.Claimed {
+	if below == "" {
+		return claims
+	}
+	own, err := n.Client.Provider(ctx, below)
+	return slices.DeleteFunc(claims, func(c devicelock.Claimed) bool {
+		return err == nil && c.Root != own.Root && !slices.Contains(c.Traits, "MISC_SHARES_VIA_AGGREGATE")
+	})
 }
 
 // isBlocked reports whether a claim waits for other claims to end. No earlier request can then still make a

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/internal/jobid"
@@ -265,4 +266,124 @@ func TestCommandIsToldOfAllItsOuterJobs(t *testing.T) {
 			}
 		}
 	})
+}
+
+// In the queue, the job would reserve resources until the queue's first response makes it check again.
+func TestNestedJobThatCanNeverStartDoesNotEnterTheQueue(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.start(named("outer")).awaitState(Running)
+		outer := []string{b.consumer("outer")}
+		for _, wait := range []time.Duration{-1, time.Hour} {
+			o := AttachedOptions{Description: dispatchOptions(jobid.New(), nil).Description, Fleet: new(testSubmission), Outer: outer}
+			o.Wait = wait
+			attached := b.call(func(ctx context.Context, c *client.Client, _ Machine, events Events) (process.Result, error) {
+				return process.Result{}, DispatchAttached(ctx, c, o, events)
+			})
+			for _, j := range []*testJob{attached, b.start(func(s *runArgs) { s.Outer, s.Wait = outer, wait })} {
+				j.wantNoStart()
+				if !errors.Is(j.err, ErrNestedWait) || slices.Contains(j.states, Waiting) {
+					t.Errorf("with a wait of %v: got %v after the states %v, want %v before any wait", wait, j.err, j.states, ErrNestedWait)
+				}
+			}
+		}
+		b.start(func(s *runArgs) { s.Outer, s.Wait = outer, 0 }).wantEnd(process.CodeNoRoom)
+	})
+}
+
+// Two machines have eight CPUs each. The outer jobs have five CPUs of this one, and one of the other.
+func TestNestCountsTheClaimsOfAllOuterJobs(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		cpus := map[string]wire.Inventory{"VCPU": {Total: 8}}
+		b.must(b.admin.SetInventories(t.Context(), hostUUID, cpus))
+		b.must(b.admin.Populate(t.Context(), client.PopulateProvider{Name: "far", Inventories: cpus}))
+		request := func(name, below string, n int64) wire.FindClaim {
+			q := wire.Question{Below: below, Groups: []wire.Group{{Resources: map[string]int64{"VCPU": n}}}}
+			return wire.FindClaim{Name: name, Project: "vision", ForSeconds: 3600, Question: q}
+		}
+		nest := Nest{Client: b.admin, Outer: []string{secondGPUUUID}} // the first job has ended
+		for _, outer := range []wire.FindClaim{request("a", "box", 3), request("b", "far", 1), request("c", "box", 2)} {
+			b.must(b.admin.ClaimFound(t.Context(), outer))
+			nest.Outer = append(nest.Outer, b.consumer(outer.Name))
+		}
+		b.must(b.admin.ClaimFound(t.Context(), request("other", "box", 2)))
+		for _, c := range []struct {
+			limit, cpus int64
+			want        error
+		}{{99, 3, nil}, {99, 4, ErrNestedWait}, {8, 2, nil}, {8, 3, ErrNestedWait}, {8, 8, ErrNestedWait}, {8, 9, nil}} {
+			b.must(b.admin.SetLimit(t.Context(), "vision", "VCPU", c.limit))
+			if err := nest.Check(t.Context(), request("", "box", c.cpus)); !errors.Is(err, c.want) {
+				t.Errorf("%d CPUs with a limit of %d: got %v, want %v", c.cpus, c.limit, err, c.want)
+			}
+		}
+	})
+}
+
+func TestNestCountsAPoolThatItsMachineShares(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		disk := map[string]wire.Inventory{"DISK_GB": {Total: 3}}
+		b.must(b.admin.Populate(t.Context(), client.PopulateProvider{Name: "pool", Traits: []string{"MISC_SHARES_VIA_AGGREGATE"}, Inventories: disk}))
+		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 8}}))
+		for _, provider := range []string{"pool", hostUUID} {
+			b.must(b.admin.SetAggregates(t.Context(), provider, []string{hostUUID}))
+		}
+		q := wire.Question{Below: hostUUID, Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, "DISK_GB": 2}}}}
+		b.must(b.admin.ClaimFound(t.Context(), wire.FindClaim{Name: "outer", ForSeconds: 3600, Question: q}))
+		nest := Nest{Client: b.admin, Outer: []string{b.consumer("outer")}}
+		if err := nest.Check(t.Context(), wire.FindClaim{Question: q}); !errors.Is(err, ErrNestedWait) {
+			t.Errorf("got %v, want %v", err, ErrNestedWait)
+		}
+	})
+}
+
+func TestOnlyALockOfAnOuterJobIsADeadlock(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.must(b.admin.PutInventories(t.Context(), gpuUUID, map[string]wire.Inventory{gpu.Class: {Total: 1, AllocationRatio: 2}}))
+		b.claimFor(time.Hour)
+		nest := Nest{Client: b.admin, Outer: []string{b.consumer("notebook")}}
+		otherGPU := devicelock.Device{Provider: secondGPUUUID, Amount: 2, Capacity: 2}
+		for lock, want := range map[devicelock.Device]error{
+			{Provider: gpuUUID, Amount: 1, Capacity: 2}:                nil,
+			{Provider: gpuUUID, Amount: 2, Capacity: 2}:                ErrNestedWait,
+			{Provider: gpuUUID, Amount: 2, Capacity: 2, Class: "VCPU"}: nil,
+		} {
+			if err := nest.checkLock(t.Context(), []devicelock.Device{otherGPU, lock}); !errors.Is(err, want) {
+				t.Errorf("inside one of two shares, with the busy lock %+v: got %v, want %v", lock, err, want)
+			}
+		}
+	})
+}
+
+func TestQueryMustFitBesideTheOuterClaims(t *testing.T) {
+	claim := func(class string, amount, total, capacity, maxUnit int64) devicelock.Claimed {
+		inventory := wire.InventoryUsage{Inventory: wire.Inventory{Total: total, MaxUnit: maxUnit}, Capacity: capacity}
+		provider := wire.Provider{UUID: class, Inventories: map[string]wire.InventoryUsage{class: inventory}}
+		return devicelock.Claimed{Provider: provider, Amounts: map[string]int64{class: amount}}
+	}
+	for name, c := range map[string]struct {
+		claim                 devicelock.Claimed
+		below                 string
+		avoid, avoided        bool
+		moreCPUs, moreDevices int64
+	}{
+		"some CPUs":            {claim: claim("VCPU", 3, 8, 8, 8), below: "box", avoid: true, moreCPUs: 3},
+		"some CPUs, anywhere":  {claim: claim("VCPU", 7, 8, 8, 8), avoid: true},
+		"all CPUs, anywhere":   {claim: claim("VCPU", 8, 8, 8, 8), avoid: true, avoided: true},
+		"some CPUs, max_unit":  {claim: claim("VCPU", 3, 8, 8, 4), below: "box", avoid: true},
+		"all CPUs, max_unit":   {claim: claim("VCPU", 8, 8, 8, 4), below: "box", avoid: true, moreCPUs: 8},
+		"another class":        {claim: claim("DISK_GB", 3, 8, 8, 8), below: "box", avoid: true},
+		"a GPU":                {claim: claim(gpu.Class, 1, 1, 1, 1), below: "box", avoid: true, avoided: true},
+		"a GPU, as an amount":  {claim: claim(gpu.Class, 1, 1, 1, 1), below: "box", moreDevices: 1},
+		"one of two shares":    {claim: claim(gpu.Class, 1, 1, 2, 2), below: "box", avoid: true},
+		"both shares, amounts": {claim: claim(gpu.Class, 2, 1, 2, 2), below: "box", moreDevices: 1},
+	} {
+		q := wire.Question{Below: c.below, Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, gpu.Class: 1}}}}
+		got := queryWithClaims(q, []devicelock.Claimed{c.claim, c.claim}, c.avoid)
+		want := map[string]int64{"VCPU": 1 + 2*c.moreCPUs, gpu.Class: 1 + 2*c.moreDevices}
+		if !maps.Equal(got.Groups[0].Resources, want) || (len(got.Avoid) == 2) != c.avoided {
+			t.Errorf("%s, twice: got %v and avoids %q, want %v and both avoided: %t", name, got.Groups[0].Resources, got.Avoid, want, c.avoided)
+		}
+		if own := q.Groups[0].Resources; own["VCPU"] != 1 || own[gpu.Class] != 1 {
+			t.Errorf("%s: the job's own request has become %v, want it unchanged", name, own)
+		}
+	}
 }
