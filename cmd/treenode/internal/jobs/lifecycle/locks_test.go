@@ -142,3 +142,45 @@ func TestCommandDoesNotStartOnClaimOfRunningJob(t *testing.T) {
 		})
 	}
 }
+
+func TestEachRefusedDeviceIsWatched(t *testing.T) {
+	providers := []string{"a", "b", "c"}
+	for _, cause := range []string{"lock", "process"} {
+		for i, busy := range providers {
+			m := oneBusyGPU{provider: busy, cause: cause}
+			r := &runner{machine: Machine{Dir: m, Driver: m}}
+			for _, p := range providers {
+				d := refusedDevice{provider: p, gpu: &gpuenv.GPU{Provider: p}}
+				if cause == "lock" {
+					d.gpu, d.lock = nil, &devicelock.Device{Provider: p}
+				}
+				r.queue.refused = append(r.queue.refused, d)
+			}
+			want := slices.Concat(providers[:i], providers[i+1:])
+			if got := append(r.freeLocks(), r.freeGPUs(t.Context())...); !slices.Equal(got, want) {
+				t.Errorf("with a %s on %s: got the free devices %q, want %q", cause, busy, got, want)
+			}
+		}
+	}
+}
+
+func TestAnywhereTakesNoLocksAndHidesNoGPUs(t *testing.T) {
+	simulateRoles(t, "anywhere", []role{runningHere}, func(t *testing.T, m *trial) {
+		m.options.Anywhere, m.options.Env = true, []string{"CUDA_VISIBLE_DEVICES=7"}
+		j := m.launch().awaitState(Running)
+		m.wantLocked(false)
+		if m.confined != "" || !slices.Contains(j.env, "CUDA_VISIBLE_DEVICES=7") {
+			t.Errorf("got a command that is confined to %q, with the variables %q; want it unconfined, with its own GPUs", m.confined, j.env)
+		}
+	})
+}
+
+func TestExplicitBelowDecidesWhichGPUsAreVisible(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.addSecondGPU("")
+		j := b.start(func(s *runArgs) { s.Below = secondGPUUUID }).awaitState(Running)
+		if want := "CUDA_VISIBLE_DEVICES=GPU-1"; !slices.Contains(j.env, want) {
+			t.Errorf("got the variables %q, want %s among them", j.env, want)
+		}
+	})
+}

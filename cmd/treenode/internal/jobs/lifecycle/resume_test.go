@@ -270,3 +270,41 @@ func TestResumeAfterForbiddenRevocation(t *testing.T) {
 		o.accept().awaitState(Running)
 	})
 }
+
+func TestReadOutlastsOnlyErrorsThatCanPass(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		for _, c := range []struct {
+			code          wire.Code
+			fixed, passes bool
+		}{
+			{wire.CodeClusterMismatch, true, true}, {wire.CodeUnauthenticated, false, true},
+			{wire.CodeUnauthenticated, true, false}, {wire.CodeForbidden, false, false},
+		} {
+			r := &runner{client: b.admin, RunOptions: RunOptions{FixedToken: c.fixed}}
+			var next error = &client.Error{WireError: &wire.Error{Kind: wire.Rejected, Code: c.code}}
+			err := r.outlastOutage(t.Context(), func() (err error) {
+				err, next = next, nil
+				return err
+			})
+			if (err == nil) != c.passes {
+				t.Errorf("%s with a fixed token: %t: got %v, want a second attempt: %t", c.code, c.fixed, err, c.passes)
+			}
+		}
+	})
+}
+
+func TestResumeIgnoresJobsThatHaveItsIDAsTheirName(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		addNamesake := func(id string) {
+			end := wire.EndJob{Job: wire.JobSpec{ID: id, Name: trialID}, State: wire.JobCanceled}
+			b.must(b.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{{EndJob: &end}}}))
+			time.Sleep(time.Second)
+		}
+		f, o := b.newWaitingJob()
+		addNamesake("00000001")
+		b.must(b.admin.SubmitJob(t.Context(), o.Record()))
+		addNamesake("ffffffff")
+		f.waiter = b.dispatch(o)
+		f.accept().awaitState(Running)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -220,4 +221,36 @@ func TestErrorTextOmitsTheFieldOfARequestWithoutRoom(t *testing.T) {
 	if got := ErrorText(&Error{Err: err}); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+func TestJobAboveTheDurationLimitIsRejectedBeforeItWaits(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.must(b.admin.SetUserLimit(t.Context(), "eva", wire.DurationClass, 60))
+		j := b.start(func(s *runArgs) { s.Request.User, s.For = "eva", time.Minute+time.Millisecond })
+		j.wantNoStart()
+		if e, ok := errors.AsType[*DurationError](j.err); !ok || e.Longest != time.Minute {
+			t.Errorf("got %v, want an error that names the limit of one minute", j.err)
+		}
+	})
+}
+
+func TestClusterThatCannotAvoidProvidersLeavesTheWaitToTheJob(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		b.recordClaims(func(f wire.FindClaim) bool { return len(f.Question.Avoid) > 0 })
+		b.hidden = true
+		b.start(nil).wantEnd(process.CodeNoRoom)
+		b.set(func() { b.hidden, b.holder = false, &fakeLocks{} })
+		j := b.start(nil).awaitWarning("in use by process 7")
+		b.start(func(s *runArgs) { s.Wait = time.Second }).wantEnd(process.CodeNoRoom)
+		b.set(func() { b.holder = nil })
+		j.awaitState(Running)
+	})
+}
+
+func TestCheckOfARequestLeavesNoClaim(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		o := dispatchOptions(trialID, nil)
+		b.must(wire.Result{}, CheckRequest(t.Context(), b.admin, &o))
+		b.wantClaims(0)
+	})
 }
