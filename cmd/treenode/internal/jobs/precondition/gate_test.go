@@ -221,3 +221,18 @@ func TestNoJobIsReleasedIfTheClusterCannotTell(t *testing.T) {
 		}
 	})
 }
+
+func TestEachPredecessorHasItsOwnPeriodOfDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, doubt := NewPredecessors([]string{"early", "late", "runs"}), jobrule.DoubtFor(wire.JobLost)
+		p.update(map[string]string{"early": wire.JobLost})
+		time.Sleep(doubt - time.Second)
+		p.update(map[string]string{"early": wire.JobLost, "late": wire.JobLost})
+		time.Sleep(doubt - time.Second)
+		p.discountOutage(time.Second, false)
+		p.update(map[string]string{"early": wire.JobDone, "late": wire.JobLost, "runs": wire.JobLost})
+		if p.failure != nil || len(p.pending) != 2 {
+			t.Errorf("got the failure %v and the pending jobs %v, want no failure and two jobs", p.failure, p.pending)
+		}
+	})
+}

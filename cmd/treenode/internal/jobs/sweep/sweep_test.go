@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 )
 
 func TestParseSweep(t *testing.T) {
@@ -134,6 +136,60 @@ func TestProbableMistakesInValues(t *testing.T) {
 		}
 		if got := s[0].mistake(); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%q: got the warning %q, want %q", list, got, want)
+		}
+	}
+}
+
+func TestOnlyASweepOfOneListOfNumbersHasAnArrayIndex(t *testing.T) {
+	job := jobscript.Job{Args: []string{"sh"}, Script: []byte("echo $" + jobscript.IndexVariable)}
+	for flags, want := range map[string]string{"N=7,010": "10", "N=7,0": "0", "N=a,7": "", "N=7,-1": "", "N=7,8 M=1": ""} {
+		s, err := Parse(strings.Fields(flags))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Check(job)
+		got := ""
+		for _, setting := range Settings(s.ValuesOf(1)) {
+			if index, ok := strings.CutPrefix(string(setting), jobscript.IndexVariable+"="); ok {
+				got = index
+			}
+		}
+		if got != want {
+			t.Errorf("--each %s: got the index %q for the second job, want %q", flags, got, want)
+		}
+	}
+}
+
+func TestJobGetsAVariableForEachValue(t *testing.T) {
+	s := Sweep{{Name: "lr", Values: []string{"1", "2"}}, {Name: "a-b", Values: []string{"x", "y", "z"}}, {Name: "N", Values: []string{"7", "8"}}}
+	const want = "[TREENODE_EACH_LR=2 TREENODE_EACH_lr=2 TREENODE_EACH_A_B=z TREENODE_EACH_N=7]"
+	if got := fmt.Sprintf("%s", Settings(s.ValuesOf(10))); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestSweepMayHaveTheLargestNumberOfJobs(t *testing.T) {
+	for _, flags := range []string{"a=1..10000", "a=1..100 b=1..100 c=5..5"} {
+		if s, err := Parse(strings.Fields(flags)); err != nil || s.Size() != MaxJobs {
+			t.Errorf("--each %s: got %d jobs and the error %v, want %d jobs", flags, s.Size(), err, MaxJobs)
+		}
+	}
+	if _, err := Parse([]string{"a=1..10001"}); err == nil {
+		t.Error("got no error for one job too many, want one")
+	}
+}
+
+func TestScriptOfEachJobIsChecked(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, script := range map[string]string{"good": "#!/bin/sh\ntrue\n", "bad": "\n#!/bin/sh\ntrue\n"} {
+		if err := os.WriteFile(name, []byte(script), 0o700); err != nil { //nolint:gosec // the script must be executable
+			t.Fatal(err)
+		}
+	}
+	for values, refused := range map[string]bool{"good,good": false, "bad,good": true, "good,bad": true} {
+		report := Sweep{{Name: "x", Values: strings.Split(values, ",")}}.Check(jobscript.Job{Args: []string{"./{x}"}})
+		if (report.Refusal != nil) != refused || !slices.Equal(report.Args, []string{"./{x}"}) {
+			t.Errorf("%s: got the command %q and the refusal %v, want ./{x} and a refusal: %t", values, report.Args, report.Refusal, refused)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -253,5 +254,59 @@ func TestJobThatDoesNotWaitIsAcceptedOnlyIfItFitsNow(t *testing.T) {
 		s.must(submit(4, 2, 0))
 		s.wantStarted("in the end", 1, 2, 4)
 		s.wantStates(wire.JobRunning, wire.JobRunning, wire.JobRunning)
+	})
+}
+
+func TestSubmissionFollowsARestoreAndDropsRemovedExclusions(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.crowded = true
+		s.must(s.submit(1, nil, nil))
+		s.locked(s.restore)
+		_, err := s.machine.CreateProvider(s.t.Context(), wire.CreateProvider{UUID: goodGPU, Name: "excluded"})
+		s.must(err)
+		s.must(s.send(s.newSubmission(2, 3, func(o *Order) { o.Request.Question.Avoid = []string{badGPU, goodGPU, boxUUID} }), nil))
+		for _, id := range []string{idOf(2), idOf(3)} {
+			if o := Dir(s.dir).find(id); o == nil || !slices.Equal(o.Request.Question.Avoid, []string{goodGPU}) {
+				s.t.Errorf("got the order %+v, want one that avoids only the provider that exists", o)
+			}
+		}
+	})
+}
+
+func TestClusterWithoutRecordsGetsOnlySingleCommands(t *testing.T) {
+	inSite(t, func(s *site) {
+		s.crowded = true
+		s.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/v1/jobs") {
+				clienttest.Refuse(wire.CodeNotFound)(store, w, r)
+				return
+			}
+			store.ServeHTTP(w, r)
+		})
+		for name, submission := range map[string]*Submission{
+			"a sweep":       s.newSubmission(1, 2, nil),
+			"a script":      s.newSubmission(1, 1, func(o *Order) { o.ScriptFile = "script" }),
+			"--after":       s.newSubmission(1, 1, func(o *Order) { o.AfterFile = "after" }),
+			"--max-running": s.newSubmission(1, 1, func(o *Order) { o.MaxRunning = 1 }),
+			"--requeue":     s.newSubmission(1, 1, func(o *Order) { o.Requeue = 1 }),
+			"--notify":      s.newSubmission(1, 1, func(o *Order) { o.Notify = true }),
+		} {
+			if err := s.send(submission, nil); err == nil || !strings.Contains(err.Error(), "upgraded") {
+				s.t.Errorf("%s: got %v, want an error that asks for an upgrade", name, err)
+			}
+		}
+		s.must(s.submit(1, nil, nil))
+	})
+}
+
+// A log that existed before may have the output of other jobs.
+func TestFailedSubmissionRemovesOnlyItsNewLogs(t *testing.T) {
+	inSite(t, func(s *site) {
+		submission := s.newSubmission(1, 4, func(o *Order) { o.Job.Needs = order.NeedsOf(s.work+"/missing", s.work, nil) })
+		submission.RemoveLogs = []bool{false, true, false, true}
+		if err := s.send(submission, nil); err == nil {
+			s.t.Error("got no error for a missing program, want one")
+		}
+		expectFiles(s.t, s.work, idOf(1), idOf(3))
 	})
 }

@@ -130,3 +130,30 @@ func TestJobsAvoidEachGPUOfFailingMachineWhileTheOthersAreBusy(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyANamedJobThatCanWaitAvoidsProviders(t *testing.T) {
+	for name, change := range map[string]func(*Order){
+		"no name":   func(o *Order) { o.Request.Name = "" },
+		"no record": func(o *Order) { o.Recorded = false },
+		"--wait 0":  func(o *Order) { o.Wait = 0 },
+	} {
+		o := sampleOrder()
+		change(o)
+		if _, avoids := new(avoidances).avoiding(t.Context(), willingFleet{}, nil, o).(*avoidingFleet); avoids {
+			t.Errorf("%s: got a fleet that avoids providers, want the plain fleet", name)
+		}
+	}
+}
+
+// The cluster rejects every request that names a provider which has been removed.
+func TestPruneForgetsAvoidedProvidersOnce(t *testing.T) {
+	shared := new(avoidances)
+	f := &avoidingFleet{Fleet: willingFleet{[]string{boxUUID}}, shared: shared, ctx: t.Context()}
+	shared.put(f.key([]string{boxUUID}), []wire.JobAvoidance{{Provider: badGPU}, {Provider: goodGPU}})
+	for _, want := range [][]string{{boxUUID, badGPU, goodGPU}, {boxUUID}} {
+		got, _ := f.Avoided()
+		if pruned := f.Prune(t.Context()); !slices.Equal(got, want) || pruned != (len(want) > 1) {
+			t.Errorf("got %q to avoid, and then pruned: %t; want %q and %t", got, pruned, want, len(want) > 1)
+		}
+	}
+}

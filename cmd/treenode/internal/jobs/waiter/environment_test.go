@@ -138,3 +138,23 @@ func TestLostEnvironmentIsNoticedAndReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestVariablesOfOneOrderDoNotReachAnother(t *testing.T) {
+	s := newTestServer(t)
+	var reader VariableReader
+	for n, env := range [][]string{{"LR=1"}, {"LR=2", "A=1", "B=1", "HF_TOKEN=x"}, {"LR=1"}, {"OTHER=1"}} {
+		o := s.dir.find(storeWith(t, s, n, env...).Job.ID)
+		if got, want := reader.Read(o, o.FirstAttemptEnvironment()), VariablesOf(env); !maps.Equal(got, want) {
+			t.Errorf("job %d: got %q, want %q", n, got, want)
+		}
+	}
+}
+
+func TestChecksumsTellKeysApartButNotPasswords(t *testing.T) {
+	for name, differ := range map[string]bool{"HF_TOKEN": true, "PGPASSWORD": false, "db_password": false} {
+		first, second := VariablesOf([]string{name + "=a"}), VariablesOf([]string{name + "=b"})
+		if maps.Equal(first, second) == differ {
+			t.Errorf("got %q and %q for two values, want them to differ: %t", first, second, differ)
+		}
+	}
+}

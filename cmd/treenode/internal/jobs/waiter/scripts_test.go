@@ -38,3 +38,21 @@ func TestScriptsOf(t *testing.T) {
 		}
 	}
 }
+
+func TestEachChangedScriptIsReportedOnce(t *testing.T) {
+	s := newTestServer(t)
+	script := func(name, content string) Script {
+		writeFile(t, s.dir.path(name), content)
+		return Script{Path: []byte(s.dir.path(name)), Version: versionOf(s.dir.path(name))}
+	}
+	for n, name := range []string{"kept", "train", "train", "plot"} {
+		s.jobs[idOf(n)] = &entry{id: idOf(n), scripts: []Script{script("python", "1"), script(name, "1")}}
+	}
+	now := []Script{script("kept", "1"), script("train", "2"), script("plot", "2")}
+	if got := s.changedScripts(now); len(got) != 2 || !strings.Contains(got[0], "(00000001, 00000002)") {
+		t.Errorf("got the warnings %q, want one for jobs 1 and 2, and one for job 3", got)
+	}
+	if got := s.changedScripts(now); len(got) > 0 {
+		t.Errorf("at the next submission: got the warnings %q, want none", got)
+	}
+}

@@ -77,6 +77,8 @@ func TestShape(t *testing.T) {
 		"machines":  {func(o *Order) { o.Machines = o.Machines[1:] }, false},
 		"cluster":   {func(o *Order) { o.Connection.Flags = []string{"--endpoint=other"} }, false},
 		"area":      {func(o *Order) { o.Area = "/scratch" }, false},
+		"project":   {func(o *Order) { o.Request.Project = "speech" }, false},
+		"user":      {func(o *Order) { o.Request.User = "bob" }, false},
 	} {
 		o := sampleOrder()
 		c.change(o)
@@ -195,6 +197,71 @@ func TestNextWaiterGoesOnWithEachJobWhereItWas(t *testing.T) {
 			deferred, runs := id == idOf(2) || id == idOf(3), id == idOf(6)
 			if e.deferred != deferred || e.partRuns != runs {
 				t.Errorf("job %s: got deferred: %t and running: %t, want %t and %t", id, e.deferred, e.partRuns, deferred, runs)
+			}
+		}
+	})
+}
+
+// The error makes systemd start the next waiter.
+func TestWaiterThatCannotReadAnOrderAsksForASuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t)
+		s.resume(t.Context(), fill(s, 1, 1)[0], nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		if err := s.run(ctx, new(testWaiter)); err == nil || len(s.queued) > 0 {
+			t.Errorf("got the error %v and the counts %v, want an error and no job in the queue", err, s.queued)
+		}
+		cancel()
+		time.Sleep(parkedInterval) // the waiter's goroutines end
+	})
+}
+
+func TestCanceledJobIsNotParkedAfterSimilarJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServer(t)
+		s.system.MaxSimilar = maxCrowdedOfShape
+		fill(s, maxCrowdedOfShape, 1)
+		waits, prevented := entryOf(newOrder(s, 2, 1)), entryOf(newOrder(s, 1, 1))
+		prevented.prevented = errors.New("its predecessor has failed")
+		s.add(t.Context(), []*entry{waits, prevented}, "")
+		expectParked(t, s, "2")
+	})
+}
+
+func TestClientIsClosedOnlyAfterItsLastJob(t *testing.T) {
+	inSite(t, func(s *site) {
+		pool := &s.revive().server.clients
+		get := func() *sharedClient {
+			c, err := pool.get(s.t.Context(), new(Connection))
+			s.must(err)
+			return c
+		}
+		first, second := get(), get()
+		first.release()
+		time.Sleep(2 * recentFor)
+		third := get()
+		second.release()
+		third.release()
+		time.Sleep(2 * recentFor)
+		fourth := get()
+		defer fourth.release()
+		if third != first || fourth == first {
+			s.t.Errorf("got the same client while it is used: %t, and afterwards: %t; want true and false", third == first, fourth == first)
+		}
+	})
+}
+
+func TestRecentKeepsOnlySuccessesAndOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache recent[int]
+		for step, c := range []struct {
+			after time.Duration
+			err   error
+			want  int
+		}{{0, errStep, 0}, {0, nil, 1}, {recentFor - 1, nil, 1}, {1, nil, 3}} {
+			time.Sleep(c.after)
+			if got, _ := cache.fill("key", func() (int, error) { return step, c.err }); got != c.want {
+				t.Errorf("step %d: got the value of step %d, want that of step %d", step, got, c.want)
 			}
 		}
 	})
