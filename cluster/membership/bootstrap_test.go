@@ -1,12 +1,14 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/internal/simnet"
 )
@@ -110,6 +112,43 @@ func TestJoinEndsWithOwnEntry(t *testing.T) {
 		w.servers = []raft.Server{{ID: id}, {ID: "n2@a"}}
 		if got := m.Settled(); got != want {
 			t.Errorf("with the members %v: Settled() = %t, want %t", w.servers, got, want)
+		}
+	}
+}
+
+// joinRecorder is a fakeCluster that keeps the last join request.
+type joinRecorder struct {
+	*fakeCluster
+	last joinRequest
+}
+
+func (r *joinRecorder) Ask(_ context.Context, _ string, _ peer.Verb, request any) error {
+	r.last, _ = request.(joinRequest)
+	return r.askErr
+}
+
+// A rebuilt node evicts the member with its ID. It claims to be one only with evidence, and never after that member was seen running.
+func TestOnlyFormerMemberClaimsRebuild(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		clusterID, raftID string // in peers.json
+		refused, want     bool
+	}{{"c", "n1@former", false, true}, {"c", "n1@former", true, false}, {"other", "n1@former", false, false}, {"c", "n2@a", false, false}, {"c", "n1@a", false, false}} {
+		w, m := newFounder(t, datadir.Identity{ClusterID: "c", Joining: true})
+		recorder := &joinRecorder{fakeCluster: w}
+		m.Roster = recorder
+		if err := (datadir.Peers{ClusterID: c.clusterID, RaftID: c.raftID}).Save(m.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		if c.refused {
+			w.askErr = errs.New(errs.MemberExists, nil, "the member runs")
+		}
+		for range 3 {
+			m.requestJoin(t.Context(), peer.Hello{ClusterID: "c"})
+			w.askErr = errs.New(errs.NoLeader, nil, "no leader is known")
+		}
+		if recorder.last.Rebuilt != c.want {
+			t.Errorf("%+v: got Rebuilt = %t, want %t", c, recorder.last.Rebuilt, c.want)
 		}
 	}
 }

@@ -1,8 +1,13 @@
 package membership
 
 import (
+	"errors"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 )
@@ -41,4 +46,40 @@ func TestDissolveOnlyIntoJoinableCluster(t *testing.T) {
 			t.Errorf("%s: AddMember() = %v, want a refusal: %t", name, err, dissolved)
 		}
 	}
+}
+
+// Of clusters that find each other, one with data survives, or else the one with the lowest ID.
+func TestChoiceOfSurvivingCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			empty, withData string // the IDs of the other clusters; this one is m
+			silentAddress   bool
+			wait            time.Duration
+			want            string
+		}{
+			"data first":             {empty: "a", withData: "z", want: "z"},
+			"the lowest ID":          {empty: "c a b", want: "a"},
+			"a higher ID":            {empty: "z", wait: yieldTimeout - 1},
+			"a higher ID that stays": {empty: "z", wait: yieldTimeout, want: "z"},
+			"a silent address":       {empty: "a", silentAddress: true, wait: unreachableTimeout - 1},
+			"a long silence":         {empty: "a", silentAddress: true, wait: unreachableTimeout, want: "a"},
+		} {
+			w, m := newLeader(t, "n1")
+			m.Level, m.Owner = fsm.Level, datadir.NewOwner("", datadir.Identity{ClusterID: "m"})
+			m.foreign.started, m.foreign.firstSeen = time.Now(), map[string]time.Time{}
+			var others []peer.Hello
+			for id := range strings.FieldsSeq(c.empty + " " + c.withData) {
+				w.nodes[id] = peer.Hello{ClusterID: id, Peer: id, Yields: id != c.withData}
+				others = append(others, w.nodes[id])
+			}
+			_, err := w.Append(fsm.EncodeLevel(1, fsm.LevelRules))()
+			err = errors.Join(err, m.maybeDissolve(others, !c.silentAddress))
+			time.Sleep(c.wait)
+			err = errors.Join(err, m.maybeDissolve(others, !c.silentAddress))
+			if got := w.View().GivenUpFor(); err != nil || got != c.want {
+				t.Errorf("%s: dissolved into %q, %v; want %q", name, got, err, c.want)
+			}
+		}
+	})
 }

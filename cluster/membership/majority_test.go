@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -158,4 +159,84 @@ func TestNoticeForAnotherServerIsRejected(t *testing.T) {
 			t.Errorf("%s: got %v, want the code %s", op, err, errs.Invalid)
 		}
 	}
+}
+
+// Non-voters neither complete a majority nor raise it.
+func TestNonVotersDoNotCountForMajority(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		members, down string // n4 and n5 are non-voters
+		want          errs.Code
+	}{
+		{"n1 n2 n3", "n2", errs.LastVoter},
+		{"n1 n2 n3", "n4 n5", ""},
+		{"n3", "", errs.LastVoter},
+	} {
+		w, m := newLeader(t, strings.Fields(c.members)...)
+		w.addNonVoters("n4", "n5")
+		for node := range strings.FieldsSeq(c.down) {
+			delete(w.nodes, node+":1")
+		}
+		if err := m.RemoveMember(t.Context(), "n3"); errs.CodeIn(err) != c.want {
+			t.Errorf("removal of n3 from the voters %s while %q are down: got %v, want the code %q", c.members, c.down, err, c.want)
+		}
+	}
+}
+
+func (w *fakeCluster) addNonVoters(nodes ...string) {
+	for _, node := range nodes {
+		w.nodes[node+":1"] = peer.Hello{NodeID: node, RaftID: node + "@a", Peer: node + ":1", Level: fsm.Level}
+		w.servers = append(w.servers, raft.Server{ID: raft.ServerID(node + "@a"), Address: raft.ServerAddress(node + ":1"), Suffrage: raft.Nonvoter})
+	}
+}
+
+func TestVoterIsDemotedOnlyAtItsOwnRequest(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		response peer.Hello
+		want     raft.ServerSuffrage
+	}{
+		{peer.Hello{RaftID: "n3@a", NonVoter: true}, raft.Nonvoter},
+		{peer.Hello{RaftID: "n3@a"}, raft.Voter},
+		{peer.Hello{RaftID: "n3@b", NonVoter: true}, raft.Voter},
+	} {
+		w, m := newLeader(t, "n1", "n2", "n3")
+		w.nodes["n3:1"] = c.response
+		if err := m.demote(t.Context(), w.servers[2], w.servers); err != nil || w.servers[2].Suffrage != c.want {
+			t.Errorf("after the response %+v: got a %v, %v; want a %v", c.response, w.servers[2].Suffrage, err, c.want)
+		}
+	}
+}
+
+// leaderless is a fakeCluster that has no leader.
+type leaderless struct{ *fakeCluster }
+
+func (leaderless) Leader() (addr string, self, ok bool) { return "", false, false }
+
+// The advice to recover discards data, so it needs recent reports from so many voters that the rest is no majority.
+func TestMajorityLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			voters, lost string // n4 is a non-voter
+			age          time.Duration
+			want         bool
+		}{
+			{"n1 n2 n3", "n2 n3", lostDataTTL - 1, true},
+			{"n1 n2 n3", "n2 n3", lostDataTTL, false},
+			{"n1 n2 n3", "n1 n2 n4", 0, false},
+			{"n1 n2", "n2", 0, true},
+		} {
+			w, m := newLeader(t, strings.Fields(c.voters)...)
+			w.addNonVoters("n4")
+			m.Replica = leaderless{w}
+			for node := range strings.FieldsSeq(c.lost) {
+				_ = m.handleJoin(t.Context(), joinRequest{RaftID: node + "@b", Peer: node + ":1"}) // there is no leader
+			}
+			time.Sleep(c.age)
+			if got := m.MajorityLost(); (got.Code != "") != c.want {
+				t.Errorf("%+v: got the fault %q, want one: %t", c, got.Message, c.want)
+			}
+		}
+	})
 }

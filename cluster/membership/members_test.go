@@ -1,13 +1,18 @@
 package membership
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 )
@@ -140,5 +145,136 @@ func TestOnlyTheSameServerMayRepeatItsToken(t *testing.T) {
 	}
 	if err := m.useJoinToken(t.Context(), "n2@b", token); errs.CodeIn(err) != errs.Forbidden {
 		t.Errorf("another server of the node: got %v, want the code %s", err, errs.Forbidden)
+	}
+}
+
+func TestTokenMustMatch(t *testing.T) {
+	t.Parallel()
+	_, m := newLeader(t, "n1")
+	token := "tnj-" + strings.Repeat("1", 16) + "-" + strings.Repeat("2", 64)
+	otherSecret := strings.ReplaceAll(token, "2", "3")
+	if _, err := m.AddJoinToken(t.Context(), token, "n2", time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.AddJoinToken(t.Context(), otherSecret, "n2", time.Hour); errs.CodeIn(err) != errs.Invalid {
+		t.Errorf("a second token with the same ID: got %v, want the code %s", err, errs.Invalid)
+	}
+	for _, c := range [][2]string{{"n2@a", otherSecret}, {"n3@a", token}, {"n2@a", "malformed"}} {
+		if err := m.useJoinToken(t.Context(), c[0], c[1]); errs.CodeIn(err) != errs.Forbidden {
+			t.Errorf("%s with the token %s: got %v, want the code %s", c[0], c[1], err, errs.Forbidden)
+		}
+	}
+}
+
+// A server that is removed before it knows that it was added still asks to join.
+func TestRemovalRevokesTokenOfJoiningServer(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1")
+	var requests []joinRequest
+	for _, node := range []string{"n2", "n3"} {
+		_, token, err := m.MakeJoinToken(t.Context(), "", time.Hour)
+		j := joinRequest{RaftID: node + "@a", Peer: node + ":1", Token: token}
+		if err := errors.Join(err, w.join(t, m, j)); err != nil {
+			t.Fatal(err)
+		}
+		w.servers[len(w.servers)-1].Suffrage = raft.Nonvoter
+		requests = append(requests, j)
+	}
+	for _, j := range requests {
+		if err := errors.Join(m.useJoinToken(t.Context(), j.RaftID, j.Token), m.RemoveMember(t.Context(), peer.NodeOf(j.RaftID))); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.join(t, m, j); errs.CodeIn(err) != errs.Forbidden {
+			t.Errorf("%s after its removal: got %v, want the code %s", j.RaftID, err, errs.Forbidden)
+		}
+	}
+}
+
+// A rebuilt server takes its predecessor's place and no other, even if the leader changes before it is added.
+func TestDisplacementRecordsSuccessor(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1", "n2", "n3")
+	m.Level = fsm.Level
+	if err := m.displace(t.Context(), w.servers[2], joinRequest{RaftID: "n3@b", Peer: "n3:1"}); err != nil {
+		t.Fatal(err)
+	}
+	if got := replacement.Decode(w.View().JoinTokens())["n3@a"]; got.State != replacement.Replaced || got.Successor != "n3@b" {
+		t.Errorf("got the record %+v, want n3@a replaced by n3@b", got)
+	}
+	if err := w.join(t, m, joinRequest{RaftID: "n3@b", Peer: "n3:1"}); err != nil {
+		t.Errorf("the repeated request without a token: got %v, want nil", err)
+	}
+}
+
+func TestFullClusterGivesUpOnlyReplacedMember(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		members  int
+		state    replacement.State // of the last member
+		down     bool
+		want     errs.Code
+		wantGone int
+	}{
+		{MembersMax - 1, replacement.Replaced, true, "", 0},
+		{MembersMax, replacement.Replaced, true, "", 1},
+		{MembersMax, replacement.Replaced, false, errs.Invalid, 0},
+		{MembersMax, replacement.Demoted, true, errs.Invalid, 0},
+	} {
+		w, m := newLeader(t, "n1")
+		m.Level = fsm.Level
+		for i := 1; i < c.members; i++ {
+			w.addNonVoters(fmt.Sprint("m", i))
+		}
+		last := w.servers[c.members-1]
+		if c.down {
+			delete(w.nodes, string(last.Address))
+		}
+		if err := m.storeRecord(last.ID, replacement.Record{State: c.state}); err != nil {
+			t.Fatal(err)
+		}
+		if gone, err := m.findDisplaced(t.Context(), joinRequest{RaftID: "n2@a", Peer: "n2:1"}, w.servers, true); errs.CodeIn(err) != c.want || len(gone) != c.wantGone {
+			t.Errorf("%+v: got the displaced members %v, %v", c, gone, err)
+		}
+	}
+}
+
+func TestMembersSwapAddresses(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1", "n2", "n3")
+	w.nodes["n2:1"], w.nodes["n3:1"] = w.nodes["n3:1"], w.nodes["n2:1"]
+	second, third := joinRequest{RaftID: "n2@a", Peer: "n3:1"}, joinRequest{RaftID: "n3@a", Peer: "n2:1"}
+	err := errors.Join(w.join(t, m, second), w.join(t, m, third), w.join(t, m, second))
+	want := []raft.Server{{ID: "n1@a", Address: "n1:1"}, {ID: "n3@a", Address: "n2:1"}, {ID: "n2@a", Address: "n3:1"}}
+	if err != nil || !slices.Equal(w.servers, want) {
+		t.Errorf("got the members %v, %v; want %v", w.servers, err, want)
+	}
+}
+
+func (w *fakeCluster) HasMember(node string) bool {
+	return slices.ContainsFunc(w.servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == node })
+}
+
+// A node with a valid certificate that is no member may speak only for itself, and only to join.
+func TestCallsOfNonMembers(t *testing.T) {
+	t.Parallel()
+	_, m := newLeader(t, "n1", "n2")
+	from := func(node string) context.Context { return peer.WithName(t.Context(), node) }
+	for name, c := range map[string]struct {
+		rejected *peer.Error
+		allowed  bool
+	}{
+		"a member's operation":       {m.Admits(from("n2"), peer.VerbAdmin), true},
+		"a non-member's operation":   {m.Admits(from("n3"), peer.VerbAdmin), false},
+		"a removed node's report":    {m.Admits(from("n3"), peer.VerbSeat), true},
+		"a node's own join":          {m.authorizeJoin(from("n3"), joinRequest{RaftID: "n3@a"}), true},
+		"a forwarded join":           {m.authorizeJoin(from("n2"), joinRequest{RaftID: "n3@a"}), true},
+		"a join in a member's name":  {m.authorizeJoin(from("n3"), joinRequest{RaftID: "n2@b"}), false},
+		"a pledge to a lower ID":     {m.authorizePledge(from("n0"), pledgeRequest{Node: "n0"}), true},
+		"a pledge to the same ID":    {m.authorizePledge(from("n1"), pledgeRequest{Node: "n1"}), false},
+		"a pledge in another's name": {m.authorizePledge(from("n0"), pledgeRequest{Node: "m0"}), false},
+	} {
+		if (c.rejected == nil) != c.allowed {
+			t.Errorf("%s: got %v, want it allowed: %t", name, c.rejected, c.allowed)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func (w *fakeCluster) Append(entry []byte) func() (replica.Applied, error) {
 
 func (w *fakeCluster) LookUp(id string) (newLeader raft.Server, voters int, err error) {
 	for _, s := range w.servers {
-		if peer.NodeOf(string(s.ID)) == id {
+		if peer.NodeOf(string(s.ID)) == id || string(s.ID) == id {
 			newLeader = s
 		}
 		if s.Suffrage == raft.Voter {

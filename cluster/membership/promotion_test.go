@@ -1,10 +1,15 @@
 package membership
 
 import (
+	"errors"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 )
@@ -76,4 +81,72 @@ func TestRemovedMemberIsNotPromoted(t *testing.T) {
 	if err != nil || len(w.servers) != 1 {
 		t.Errorf("got the members %v, %v; want only n1", w.servers, err)
 	}
+}
+
+// A replaced member is removed after RemoveAfter of uninterrupted absence, counted over all leaders.
+func TestReplacedMemberIsRemovedAfterItsAbsence(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			state       replacement.State
+			removeAfter time.Duration
+			hours       string // - is absent, h is a response to Hello, r is one to Raft, and L is a new leader
+			wantRemoved bool
+		}{
+			"long enough":      {replacement.Replaced, 3 * time.Hour, "---", true},
+			"too short":        {replacement.Replaced, 3 * time.Hour, "--", false},
+			"two leaders":      {replacement.Replaced, 3 * time.Hour, "--L-", true},
+			"seen with Hello":  {replacement.Replaced, 3 * time.Hour, "--h--", false},
+			"seen by Raft":     {replacement.Replaced, 3 * time.Hour, "--r--", false},
+			"removal disabled": {replacement.Replaced, 0, "---", false},
+			"no successor":     {replacement.Demoted, 3 * time.Hour, "---", false},
+		} {
+			w, m := newLeader(t, "n1", "n2", "n3")
+			w.addNonVoters("n4")
+			hello, member, contact := w.nodes["n4:1"], w.servers[3], time.Now()
+			m.Level, m.RemoveAfter = fsm.Level, c.removeAfter
+			m.LastContact = func(raft.ServerID) (time.Time, bool) { return contact, true }
+			if err := m.storeRecord(member.ID, replacement.Record{State: c.state, Successor: "n3@a"}); err != nil {
+				t.Fatal(err)
+			}
+			var p promoter
+			for _, hour := range "L" + c.hours {
+				time.Sleep(time.Hour)
+				delete(w.nodes, "n4:1")
+				switch hour {
+				case 'L':
+					p = newPromoter(m)
+				case 'h':
+					w.nodes["n4:1"] = hello
+				case 'r':
+					contact = time.Now()
+				}
+				observed, err := m.replacements()
+				if err := errors.Join(err, p.countAbsence(t.Context(), observed, member)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := !slices.Contains(w.servers, member); got != c.wantRemoved {
+				t.Errorf("%s: removed = %t, want %t", name, got, c.wantRemoved)
+			}
+		}
+	})
+}
+
+// A voter is lost only if it responds neither to Raft nor to a query. The longest silence comes first.
+func TestLostVotersAreConfirmed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, m := newLeader(t, "n1", "n2", "n3")
+		w.addNonVoters("n4", "n5")
+		silence := map[raft.ServerID]time.Duration{"n1@a": time.Hour, "n2@a": time.Hour, "n3@a": demoteAfter, "n4@a": time.Minute, "n5@a": demoteAfter - 1}
+		m.LastContact = func(id raft.ServerID) (time.Time, bool) { return time.Now().Add(-silence[id]), true }
+		c, err := newPromoter(m).observeConfirmed(map[raft.ServerID]string{"n3@a": "silent"})
+		if want := []raft.ServerID{"n4@a", "n3@a"}; err != nil || !slices.Equal(c.Lost, want) {
+			t.Errorf("got the lost members %v, %v; want %v", c.Lost, err, want)
+		}
+		if want := []raft.ServerID{"n1@a", "n5@a"}; !slices.Equal(c.Present, want) {
+			t.Errorf("got the present members %v, want %v", c.Present, want)
+		}
+	})
 }
