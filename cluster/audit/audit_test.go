@@ -696,3 +696,63 @@ func FuzzLine(f *testing.F) {
 		}
 	})
 }
+
+// Lines that only one log has are a difference, unless the other log has a gap there, or ends before them.
+func TestCompareFindsMissingLines(t *testing.T) {
+	report := func(commands ...int) Report { // by entry; -1 is a gap
+		dir := t.TempDir()
+		w := open(t, dir)
+		for i, n := range commands {
+			if index := uint64(i + 1); n > 0 {
+				w.add(index, index, n)
+			} else if n < 0 {
+				_ = w.Restored(index) // close reports a failure
+			}
+		}
+		w.close()
+		return mustVerify(t, dir)
+	}
+	whole := report(2, 2, 2)
+	for _, c := range []struct {
+		commands []int
+		want     uint64 // the index of the difference
+	}{{[]int{2, 0, 2}, 2}, {[]int{1, 2, 2}, 1}, {[]int{2, -1, 2}, 0}, {[]int{2, 1}, 0}} {
+		other := report(c.commands...)
+		for _, pair := range [][2]Report{{whole, other}, {other, whole}} {
+			result, err := Compare(pair[0], pair[1])
+			var got uint64
+			if result.Difference != nil {
+				got = result.Difference.Index
+			}
+			if err != nil || got != c.want {
+				t.Errorf("with the commands %v: got a difference at %d, %v; want %d (0 for none)", c.commands, got, err, c.want)
+			}
+		}
+	}
+}
+
+// A chain of valid hashes is still broken if its lines are not those that a writer produces.
+func TestVerifyChecksOrderAndHeader(t *testing.T) {
+	header := Record{Kind: Begin, Format: lineFormat, File: fileName(1)}
+	for _, c := range []struct {
+		prev    lineHash
+		records []Record
+		want    error
+	}{
+		{lineHash{}, []Record{{Kind: Begin, Format: lineFormat, File: fileName(2)}}, errFileName},
+		{lineHash{1}, []Record{header}, errBrokenChain},
+		{lineHash{}, []Record{header, {Kind: Change, Index: 2}, {Kind: Change, Index: 1}}, errIndexDecreased},
+		{lineHash{}, []Record{header, {Kind: Change, Index: 2}, {Kind: Change, Index: 2}}, errIndexDecreased},
+	} {
+		var content []byte
+		var err error
+		for _, r := range c.records {
+			if content, c.prev, err = appendLine(content, c.prev, &r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := new(walker).read(fileName(1), true, bytes.NewReader(content), func(Line) bool { return true }); !errors.Is(err, c.want) {
+			t.Errorf("got %v, want %v", err, c.want)
+		}
+	}
+}

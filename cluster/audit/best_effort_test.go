@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -81,4 +82,17 @@ func TestSpare(t *testing.T) {
 			t.Errorf("got %d changes, want %d", r.Changes, want)
 		}
 	})
+}
+
+func TestSpareRecordsSnapshotsAndRequests(t *testing.T) {
+	dir := t.TempDir()
+	s := OpenSpare(dir, Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1 << 20, Files: 1, Stall: testTimeout}, func(error) {})
+	s.Note(Record{User: "ann", Ops: []string{"DELETE /v1/cluster/members/n2"}, Outcome: "forbidden"})
+	if err := errors.Join(s.Restored(4), s.Add(testEntry(t, 5, 1)), s.Restored(9), s.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	wantLines(t, dir, "begin 0", "request 0", "gap 1-4", "5.0", "gap 6-9")
+	if err := s.Close(); err != nil {
+		t.Error(err)
+	}
 }

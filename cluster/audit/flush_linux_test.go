@@ -31,6 +31,8 @@ func TestLinesAndFileNamesAreFlushed(t *testing.T) {
 	entry := func(index uint64) item { return item{entry: new(testEntry(t, index, 1))} }
 	wantFlushes("the first file", []item{entry(1)}, fileName(1), ".")
 	wantFlushes("Sync", []item{{through: 1, done: make(chan struct{})}, entry(2)}, fileName(1))
+	wantFlushes("Flush", []item{{done: make(chan struct{})}}, fileName(1))
+	wantFlushes("Sync of an index that the last line covers", []item{entry(3), {through: 2, done: make(chan struct{})}, entry(4)}, fileName(1))
 	w.o.FileBytes = 1
-	wantFlushes("the second file", []item{entry(3)}, fileName(1), fileName(2), ".")
+	wantFlushes("the second file", []item{entry(5)}, fileName(1), fileName(2), ".")
 }

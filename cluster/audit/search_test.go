@@ -109,3 +109,29 @@ func TestSearchErrors(t *testing.T) {
 		t.Errorf("a line that was changed: %v", err)
 	}
 }
+
+// A directory outlives a restore, but the records of the earlier cluster are not the new one's.
+func TestQueriesEndAtEarlierCluster(t *testing.T) {
+	dir := t.TempDir()
+	w := open(t, dir)
+	w.add(1, 3, 1)
+	w.close()
+	earlier := mustVerify(t, dir)
+	w = open(t, dir, func(o *Options) { o.Cluster = func() string { return "c2" } })
+	w.add(5, 6, 1)
+	w.close()
+	for _, q := range []Query{{Limit: 1}, {Limit: 10}, {Limit: 10, User: "user"}} {
+		if got, want := searchAll(t, dir, q), []string{"change 6.0", "change 5.0"}; !slices.Equal(got, want) {
+			t.Errorf("%+v finds %q, want %q", q, got, want)
+		}
+	}
+	if page, err := History(t.Context(), dir, HistoryQuery{Names: []string{"CUSTOM_2_0"}, Limit: 10}); err != nil || len(page.Records) > 0 {
+		t.Errorf("History() = %+v, %v; want no records", page, err)
+	}
+	if got, err := KnownSince(dir); err != nil || got.Index != 5 {
+		t.Errorf("KnownSince() = %+v, %v; want the index 5", got, err)
+	}
+	if got, err := Compare(earlier, mustVerify(t, dir)); !errors.Is(err, errClusters) {
+		t.Errorf("Compare() = %+v, %v; want %v", got, err, errClusters)
+	}
+}
