@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -81,5 +82,50 @@ func TestMark(t *testing.T) {
 	}
 	if m, err := ReadMark(dir); err != nil || m == nil || m.Aside != "" {
 		t.Errorf("ReadMark() of a mark with only a format = %+v, %v; want a mark without Aside", m, err)
+	}
+}
+
+func TestLevelBelongsToOneCluster(t *testing.T) {
+	dir := t.TempDir()
+	if err := (Level{ClusterID: "c", Level: 7}).Save(dir); err != nil {
+		t.Fatal(err)
+	}
+	for clusterID, want := range map[string]int{"c": 7, "other": 0, "": 0} {
+		if got, err := ReadLevel(dir, clusterID); err != nil || got != want {
+			t.Errorf("ReadLevel(%q) = %d, %v; want %d", clusterID, got, err, want)
+		}
+	}
+}
+
+// A node must not start because it takes a file that it cannot interpret for a missing or ordinary one.
+func TestUnknownFormatsAreRefused(t *testing.T) {
+	dir := t.TempDir()
+	for _, content := range []string{"", `{"format": 2}`, `{"format": 1, "own": "00"}`} {
+		if err := os.WriteFile(filepath.Join(dir, DivergedFile), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadDivergence(dir); err == nil {
+			t.Errorf("ReadDivergence() of %q = %v, want an error", content, got)
+		}
+	}
+	if err := (Identity{Format: FormatEncrypted + 1, NodeID: "n1", Instance: "a"}).Save(dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(dir, "n1"); err == nil || DamageIn(err) != nil {
+		t.Errorf("Open() of a later format = %v, want an error other than corruption", err)
+	}
+}
+
+func TestRestartPause(t *testing.T) {
+	for explained, want := range map[bool][]time.Duration{true: {0, 1, 2, 4, 8, 16, 30, 30}, false: {0, 0, 0, 0, 0, 1, 2, 4, 5, 5}} {
+		var s Starts
+		var got []time.Duration
+		for range want {
+			s.Fail("cause", explained, time.Time{})
+			got = append(got, s.Pause(1))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("explained = %t: got the pauses %d, want %d", explained, got, want)
+		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -89,6 +91,82 @@ func TestRestoreKeepsNumbersExactInJSON(t *testing.T) {
 		}
 		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: looking for the directory gave the error %v, want it to be absent", name, err)
+		}
+	}
+}
+
+// A restore never replaces data, not even that of another restore whose last step was interrupted.
+func TestRestoreNeedsEmptyDirectory(t *testing.T) {
+	for names, wantEmpty := range map[string]bool{"founding lost+found": true, "founding lost+found node.json": false, "founded": false} {
+		dir := t.TempDir()
+		for name := range strings.FieldsSeq(names) {
+			if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := checkEmpty(dir); (err == nil) != wantEmpty {
+			t.Errorf("with %s: got %v, want success: %t", names, err, wantEmpty)
+		}
+	}
+}
+
+// After a recovery, each of the other former members may return without a token, for a limited time.
+func TestJoinExemptionsOfNewCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, err := newCluster{nodeID: "n2", view: fsm.New(nil).View(), members: []string{"n1", "n2", "n3"}}.withJoinExemptions()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, want := range map[string]bool{fsm.FoundersID: true, fsm.ReturnID("n1"): true, fsm.ReturnID("n2"): false, fsm.ReturnID("n3"): true} {
+			token, found := v.JoinToken(id)
+			if found != want {
+				t.Errorf("the exemption %s exists: %t, want %t", id, found, want)
+			}
+			if end := time.Now().Add(rejoinTTL).UnixMicro(); found && int64(token.Expires) != end {
+				t.Errorf("the exemption %s expires at %d, want %d", id, token.Expires, end)
+			}
+		}
+	})
+}
+
+// Recovery replays the log from a snapshot only if that is intact, and no entry between the two is missing.
+func TestOldestStateJoinsTheLog(t *testing.T) {
+	snapshot := func(index uint64, err error) *directorySnapshot {
+		s := &directorySnapshot{cached: fsm.New(nil).View(), err: err}
+		s.meta.Index = index
+		return s
+	}
+	d := Directory{snapshots: []*directorySnapshot{snapshot(10, nil), snapshot(20, errors.New("corrupt")), snapshot(30, nil)}}
+	for first, want := range map[uint64]uint64{1: 0, 11: 10, 12: 30, 31: 30} {
+		d.first = first
+		if got, _, err := d.oldestState(); err != nil || got != want {
+			t.Errorf("with a log from %d: got the state at %d, %v; want %d", first, got, err, want)
+		}
+	}
+	d.first = 32
+	if got, _, err := d.oldestState(); err == nil {
+		t.Errorf("with a log from %d: got the state at %d, want an error", d.first, got)
+	}
+}
+
+// A snapshot that Raft would reject is not a source for a recovery.
+func TestSnapshotMustMatchItsMetadata(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := (newCluster{view: advance(t, fsm.New(nil).View(), 10), term: 1, advertise: defaultAdvertise}).writeSnapshot(dir, "n1@a"); err != nil {
+		t.Fatal(err)
+	}
+	for name, change := range map[string]func(*directorySnapshot){
+		"intact":         func(*directorySnapshot) {},
+		"another CRC":    func(s *directorySnapshot) { s.meta.CRC[0]++ },
+		"an older index": func(s *directorySnapshot) { s.meta.Index-- },
+	} {
+		d := Directory{Path: dir}
+		if err := d.findSnapshots(); err != nil || len(d.snapshots) != 1 {
+			t.Fatalf("got %d snapshots, %v; want one", len(d.snapshots), err)
+		}
+		change(d.snapshots[0])
+		if _, err := d.snapshots[0].view(); (err == nil) != (name == "intact") {
+			t.Errorf("%s: got %v, want an error unless it is intact", name, err)
 		}
 	}
 }

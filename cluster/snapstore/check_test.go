@@ -2,9 +2,11 @@ package snapstore
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"os"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -94,4 +96,32 @@ func TestCoverFindsGapOfOneEntry(t *testing.T) {
 			t.Errorf("%+v: Cover() = %v, want a gap: %t", c, err, c.wantGap)
 		}
 	}
+}
+
+// Scrub reads past the first snapshot, and past the first chunk of each.
+func TestScrubChecksEverything(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, err := storeWith(t, emptyState(t), func(error) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		large := append(emptyState(t), make([]byte, scrubChunkBytes)...)
+		sum := sha256.Sum256(large)
+		large = append(large, sum[:]...)
+		sink, err := s.Create(raft.SnapshotVersionMax, 11, 1, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = sink.Write(large)
+		if err := errors.Join(err, sink.Close(), s.Scrub(t.Context())); err != nil {
+			t.Fatalf("with intact snapshots: got %v, want nil", err)
+		}
+		large[scrubChunkBytes]++
+		if err := os.WriteFile(s.path(sink.ID(), StateFile), large, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := datadir.DamageIn(s.Scrub(t.Context())); got == nil || got.Index != 11 {
+			t.Errorf("Scrub() = %v, want corruption at index 11", got)
+		}
+	})
 }
