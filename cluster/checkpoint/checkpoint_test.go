@@ -155,3 +155,23 @@ func TestMissingDigestsHaltNoVoter(t *testing.T) {
 		}
 	})
 }
+
+// A member responds only in its own name, and halts only for a digest of its own that differs from another.
+func TestUnfoundedDigestRequestIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newFakeCluster(1, 1)
+		index, _ := cluster.write(t.Context(), 0, fsm.EncodeMark)
+		synctest.Wait()
+		for name, req := range map[string]digestRequest{
+			"another server":        {Server: "2", Marked: index},
+			"no mark":               {Server: "1", Marked: index + 1},
+			"a halt without a mark": {Server: "1", Marked: index + 1, Halt: map[string]Digest{"0": {2}}},
+			"a halt without cause":  {Server: "1", Marked: index, Halt: map[string]Digest{"0": {1}, "1": {2}}},
+		} {
+			_, err := cluster.all[0].callDigest(t.Context(), "1", req)
+			if e, ok := errors.AsType[*peer.Error](err); !ok || e.Code != peer.CodeRefused {
+				t.Fatalf("%s: got %v, want a refusal", name, err)
+			}
+		}
+	})
+}

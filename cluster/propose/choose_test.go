@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"context"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -27,6 +28,9 @@ func TestQuestionRoundTrip(t *testing.T) {
 		Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{13}, Project: "p", User: "u", Type: "T"}, {Consumer: tree.UUID{14}, Project: "p"}},
 		Names:     []string{"job-1", "job-2"},
 		Lease:     30,
+		For:       60_000_000,
+		Terms:     tree.HoldTerms{Grace: 16},
+		Details:   tree.Details{Login: "ann", Host: "lab", PID: 17, Command: "train"},
 		Level:     "rack", Together: true,
 
 		Preconditions: []tree.Precondition{{Kind: tree.ConsumerGeneration, Consumer: tree.UUID{15}, Value: 1}},
@@ -86,4 +90,46 @@ func TestQueueLongSearch(t *testing.T) {
 	}
 	wantCode(t, queueLongSearch(queue, new(chooseRequest), candidates.ErrTooHard), errs.Busy)
 	wantCode(t, queueLongSearch(nil, new(chooseRequest), candidates.ErrTooHard), errs.Deadline)
+}
+
+// A caller that gives up may be told that nothing happened only if the leader can no longer propose its claim.
+func TestAbandonedChoice(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	pr := &Proposer{Config: Config{Replica: replayingReplica{}}}
+	for proposed, want := range map[bool]errs.Code{false: errs.Deadline, true: errs.OutcomeUnknown} {
+		req := new(chooseRequest)
+		req.taken.Store(proposed)
+		if _, err := pr.awaitChoice(ended, req); errs.CodeIn(err) != want || !req.taken.Load() {
+			t.Errorf("proposed = %t: got %v and taken = %t, want the code %s and true", proposed, err, req.taken.Load(), want)
+		}
+	}
+}
+
+func (replayingReplica) Stopped() <-chan struct{} { return nil }
+
+// A nested job belongs to the newest of the enclosing claims that still exist.
+func TestInnermostClaim(t *testing.T) {
+	inventory := tree.Inventory{Total: 2, MinUnit: 1, MaxUnit: 2, StepSize: 1, Ratio: tree.One}
+	claim := func(id tree.UUID) tree.Op {
+		allocation := tree.AllocationOf{Provider: tree.ByName("gpu"), Class: "PGPU", Amount: 1}
+		return tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id, Project: "p", User: "ann", Allocations: []tree.AllocationOf{allocation}}}}
+	}
+	outer, inner, ended := tree.UUID{2}, tree.UUID{3}, tree.UUID{4}
+	s := tree.New().WithRules(tree.RulesNewest)
+	for i, op := range []tree.Op{
+		tree.CreateProvider{UUID: tree.UUID{1}, Name: "gpu"},
+		tree.SetInventories{Provider: tree.ByName("gpu"), Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: inventory}}},
+		claim(outer), claim(inner),
+	} {
+		var err error
+		if s, _, err = s.Apply(tree.Time(i+1)*1e6, tree.Txn{Ops: []tree.Op{op}}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, within := range [][]tree.UUID{{outer, inner, ended}, {ended, inner, outer}} {
+		if got := innermost(s, within); got != inner {
+			t.Errorf("innermost(%v) = %v, want %v", within, got, inner)
+		}
+	}
 }

@@ -151,3 +151,25 @@ func TestOnlyMissingMembersAreFoundElsewhere(t *testing.T) {
 		}
 	})
 }
+
+// Another server at a member's address says nothing about that member.
+func TestStrangerDoesNotSpeakForMember(t *testing.T) {
+	onSite(t, members("ab", "c"), func(t *testing.T, s site, a *testNode) {
+		a.roster.Replica = stateless{a}
+		s.add(t, "c@2", "c", nil)
+		if err := a.roster.AllRead(t.Context(), fsm.LevelFirst); err == nil {
+			t.Error("AllRead() = nil, want an error")
+		}
+		if _, _, ok := a.roster.readClock(t.Context(), a.servers[2]); ok {
+			t.Error("readClock() succeeded, want no reading")
+		}
+		if voters, err := a.roster.votersWithClocks(); err != nil || len(voters) != 2 {
+			t.Errorf("got the clocks of %d members, %v; want those of the 2 voters", len(voters), err)
+		}
+	})
+}
+
+// stateless is a testNode with an empty state.
+type stateless struct{ *testNode }
+
+func (stateless) View() *fsm.View { return fsm.New(nil).View() }
