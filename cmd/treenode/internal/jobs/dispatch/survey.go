@@ -211,6 +211,9 @@ func markSimulated(ctx context.Context, c *client.Client, machines []Machine) er
 // markUnfit marks the machines that are known to be too small for a question. If all are, it marks none, and
 // leaves it to the queue to explain why.
 func markUnfit(ctx context.Context, c *client.Client, q wire.Question, machines []Machine) {
+	if q.Query != "" { // the explanation of a Placement API query does not tell a busy machine from a small one
+		return
+	}
 	var unfit []int
 	for i, m := range machines {
 		q.Below = m.UUID
