@@ -3,11 +3,15 @@ package dispatch
 import (
 	"bytes"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestSlowInheritanceDoesNotUseUpShortWait(t *testing.T) {
@@ -53,4 +57,56 @@ func TestQueuedSuccessorGivesItsClaimBack(t *testing.T) {
 			t.Errorf("the job declines its claim during and after the wait: got %v and the error %v, want %v", declines, err, want)
 		}
 	})
+}
+
+func TestCopyIsDeliveredOnceAndAgainAfterAFailureOrItsRemoval(t *testing.T) {
+	t.Setenv("PATH", "") // without git, the project is the directory
+	for machine, uuid := range map[string]string{"gpu-1": localUUID, "gpu-2": remoteUUID} {
+		inLab(t, func(t *testing.T, l *lab) {
+			p, f := l.fakeRemote(), l.newJob("project")
+			p.remote.Copies = true
+			data := strings.Repeat("data\n", 20000) // more than one frame
+			writeFile(t, l.home+"/project/data", data, 0o600)
+			snapshot, err := projectcopy.Scan(t.Context(), l.home+"/project")
+			if err != nil {
+				t.Fatal(err)
+			}
+			var archive bytes.Buffer
+			if err := snapshot.WriteArchive(&archive); err != nil {
+				t.Fatal(err)
+			}
+			f.Job.Copy, f.Archive = snapshot.Copy, l.home+"/archive"
+			l.onBothMachines(f)
+			claim := client.ClaimDetails{Machines: map[string]string{"card": machine}}
+			claim.Hold.Allocations = []wire.ChosenAllocation{{Provider: "card"}}
+			deliver := func(when string, arrives bool) {
+				t.Helper()
+				f.Deliver(t.Context(), claim)
+				if got, _ := os.ReadFile(f.Job.Copy.Path() + "/data"); (string(got) == data) != arrives {
+					t.Fatalf("%s, %s: got %d bytes and the hindrances %q, want the copy: %t", machine, when, len(got), f.leftOut(), arrives)
+				}
+			}
+			writeFile(t, f.Archive, "damaged", 0o600)
+			deliver("with a damaged archive", false)
+			time.Sleep(minRecheck)
+			deliver("at the second attempt", false)
+			writeFile(t, f.Archive, archive.String(), 0o600)
+			time.Sleep(minRecheck)
+			deliver("before the doubled delay has passed", false)
+			wantAvoided(t, f, "after a failed delivery", uuid)
+			time.Sleep(minRecheck)
+			deliver("after the delay", true)
+			if err := os.RemoveAll(f.Job.Copy.Path()); err != nil {
+				t.Fatal(err)
+			}
+			deliver("right after a delivery", false)
+			if err := l.offer(t.Context(), f, machine); err == nil || p.orders != 0 {
+				t.Errorf("%s: got the error %v and %d orders without the copy, want no start", machine, err, p.orders)
+			}
+			deliver("after an offer has missed the copy", true)
+			if err := l.offer(t.Context(), f, machine); err != nil || p.orders != 1 {
+				t.Errorf("%s: got the error %v and %d orders, want one start", machine, err, p.orders)
+			}
+		})
+	}
 }
