@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -281,5 +282,107 @@ func TestJobOfALoopKeepsItsValueHoweverItIsSelected(t *testing.T) {
 		if got, want := fmt.Sprintf("%s", slices.Concat(r.Env, r.Orders[0].Job.Env)), "[SEED=2 PWD="+h.dir+"]"; got != want {
 			t.Errorf("the retry of %s: got the environment %s, want %s", refs, got, want)
 		}
+	}
+}
+
+func TestAfterRejectsAJobThatMayEndWithoutARecord(t *testing.T) {
+	b := newHistory(t).newBatch()
+	b.caller.FindJobs = func(context.Context, *client.Client, []string) (wire.JobList, error) {
+		return wire.JobList{Jobs: []wire.Job{{ID: idOf(1)}, {ID: idOf(2)}}, Unrecorded: idsOf(2)}, nil
+	}
+	if err := b.SetPredecessors(t.Context(), new(waiter.Order), idsOf(1, 2)); client.CodeOf(err) != wire.CodeInvalid {
+		t.Errorf("got %v, want a rejection", err)
+	}
+}
+
+func TestRetryWaitsForJobsThatAreAboutToBeCanceled(t *testing.T) {
+	h, waiting := newHistory(t), wire.Job{State: wire.JobWaiting}
+	h.add(1, "prepare", wire.Job{State: wire.JobRunning}, nil)
+	h.add(2, "prepare", wire.Job{State: wire.JobTimeout}, nil)
+	h.add(3, "train", waiting, nil, 1)
+	h.add(4, "train", waiting, nil, 1, 2)
+	h.add(5, "train", waiting, nil, 1, 2)
+	h.add(6, "train", waiting, func(o *waiter.Order) { o.Queued = time.Now() }, 1, 2)
+	h.add(7, "train", wire.Job{State: wire.JobCanceled}, nil, 1, 2)
+	h.add(8, "train", wire.Job{State: wire.JobRunning, Stopping: true}, nil)
+	h.add(9, "train", waiting, nil, 1)
+	got, err := h.newBatch().EndingJobs(t.Context(), h.records)
+	h.want(fmt.Sprint("the ending jobs, with the error ", err), got, 4, 5, 8)
+}
+
+func TestSubmissionIsRepeatedOnlyIfAReplacedJobCausedItsFailure(t *testing.T) {
+	h := newHistory(t)
+	h.add(1, "train", wire.Job{State: wire.JobFailed}, nil)
+	h.add(2, "train", wire.Job{State: wire.JobFailed}, nil)
+	for _, c := range []struct {
+		code      wire.Code
+		retriedAs string // for job 1, by another command
+		again     bool
+		replaced  int // by the next attempt
+	}{
+		{wire.CodeInvalid, idOf(9), true, 2}, {wire.CodeForbidden, "", true, 0}, {code: wire.CodeInvalid}, {code: wire.CodeDeadline, retriedAs: idOf(9)},
+	} {
+		h.records[0].RetriedAs = ""
+		e, err := h.newBatch().FindEarlier(t.Context(), h.newOrder(0, "train", "same"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e.ResolveConflict(t.Context(), rejection(c.code, "rejected")) {
+			t.Errorf("%+v: got another attempt although no job is replaced, want none", c)
+		}
+		fill := func() string {
+			e.Orders = []*waiter.Order{h.newOrder(100, "train", "same")}
+			e.MarkRepeats()
+			return cmp.Or(e.Orders[0].RetryOf, idOf(0))
+		}
+		fill()
+		h.records[0].RetriedAs = c.retriedAs
+		again := e.ResolveConflict(t.Context(), rejection(c.code, "rejected"))
+		if replaced := fill(); again != c.again || (again && replaced != idOf(c.replaced)) {
+			t.Errorf("%+v: got another attempt: %t, which replaces job %s", c, again, replaced)
+		}
+	}
+}
+
+func TestRetryKeepsEachJobsFilesAndNamesWhatItLeavesOut(t *testing.T) {
+	h, failed, canceled := newHistory(t), wire.Job{State: wire.JobFailed}, wire.Job{State: wire.JobCanceled}
+	h.add(1, "train", wire.Job{State: wire.JobFailed, RetriedAs: idOf(2)}, nil)
+	var files waiter.Submission
+	for n := 2; n <= 3; n++ {
+		h.add(n, "train", failed, func(o *waiter.Order) {
+			o.ScriptFile, o.ResultsFile = files.AddFile(fmt.Append(nil, "echo ", n)), files.AddFile([]byte(idOf(n+50)))
+			o.Job.Copy, o.Job.Log = new(projectcopy.Copy), []byte(h.dir+"/log")
+		})
+	}
+	for name, content := range files.Files {
+		if err := os.WriteFile(filepath.Join(h.dir, "files", name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h.add(4, "plot", canceled, nil, 50, 1)
+	h.add(5, "report", canceled, nil, 4)
+	h.add(6, "unwanted", wire.Job{State: wire.JobCanceled, CanceledByOwner: true}, nil, 3)
+	h.add(7, "unrelated", canceled, func(o *waiter.Order) { o.Job.Dir = []byte(h.dir + "/removed") }, 50)
+	h.records = append(h.records, wire.Job{ID: idOf(8), Name: "train", State: wire.JobFailed}) // it has no order
+	plan := func(name string) (*Retry, error) {
+		b, refs := h.newBatch(), []string{name}
+		b.caller.OwnJobs.Jobs = idsOf(1, 2, 3, 4, 5, 6, 7)
+		b.caller.KeepArchive = func(*waiter.Order) error { return nil }
+		return b.PlanRetry(t.Context(), h.list(wire.JobSelection{Jobs: refs}).Jobs, RetryOptions{Refs: refs, States: RetriedStates})
+	}
+	if _, err := plan("unrelated"); err == nil || !strings.Contains(err.Error(), "is missing") {
+		t.Errorf("got %v for a job without its directory, want an error that says so", err)
+	}
+	r, err := plan("train")
+	if err != nil || r.Unusable == nil {
+		t.Fatalf("got the plan %+v and the error %v, want a plan that reports the job without an order", r, err)
+	}
+	for name, want := range files.Files {
+		if got := r.Files[name]; !bytes.Equal(got, want) {
+			t.Errorf("got the file %q, want %q", got, want)
+		}
+	}
+	if got, err := r.canceledSuccessors(t.Context()); err != nil || !slices.Equal(got, []string{"plot", "report"}) {
+		t.Errorf("got the canceled successors %q and the error %v, want plot and report", got, err)
 	}
 }

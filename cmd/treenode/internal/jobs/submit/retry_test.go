@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -80,5 +81,29 @@ func TestEachRetryRemembersTheFirstEnvironment(t *testing.T) {
 		if got := o.FirstAttemptEnvironment(); got == nil || got.File != "first" {
 			t.Errorf("retry %s: got the first environment %+v, want that of job 0000000a", id, got)
 		}
+	}
+}
+
+func TestRetryKeepsEachArchiveAndFollowsEachMachine(t *testing.T) {
+	r, dir := newRetryOf(nil, wire.Job{}), t.TempDir()
+	r.old, r.Records = nil, nil
+	var kept, followed []string
+	r.caller.KeepArchive = func(o *waiter.Order) error {
+		kept = append(kept, o.Job.Copy.Digest)
+		return nil
+	}
+	for i, c := range []struct{ digest, machine string }{{"aa", "a"}, {"aa", "b"}, {"aa", "a"}, {"bb", "a"}} {
+		o := new(waiter.Order)
+		o.Job = order.Job{ID: idOf(i), Log: []byte(dir + "/log"), Copy: &projectcopy.Copy{Digest: c.digest}}
+		r.old, r.Records = append(r.old, o), append(r.Records, &wire.Job{Machine: c.machine, StartedAt: new(time.Now())})
+	}
+	if err := r.prepareCopies(t.Context()); err != nil || !slices.Equal(kept, []string{"aa", "bb"}) {
+		t.Fatalf("got the archives %q and the error %v, want aa and bb", kept, err)
+	}
+	for _, o := range r.old {
+		followed = append(followed, o.Follows.Job)
+	}
+	if want := idsOf(2, 1, 2, 3); !slices.Equal(followed, want) {
+		t.Errorf("got the followed attempts %q, want %q", followed, want)
 	}
 }
