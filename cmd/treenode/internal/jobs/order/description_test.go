@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order/ordertest"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 	"github.com/treenode/treenode/internal/jobfield"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -65,6 +67,32 @@ func TestRecordAndWaiterAgreeOnTheParts(t *testing.T) {
 		SetField(&changed, jobfield.Interrupted, "1") // this must not change the original
 		if d.HasPartsLeft() != want || !reflect.DeepEqual(record.Fields, &fields) {
 			t.Errorf("part %d: got parts left: %v, and the fields %v; want %v and %v", part, d.HasPartsLeft(), record.Fields, want, fields)
+		}
+	}
+}
+
+func TestRecordAddsUpTheGroups(t *testing.T) {
+	var split, whole Description
+	split.Request.Question.Groups = []wire.Group{{Resources: map[string]int64{"VCPU": 2, "PGPU": 1}}, {Resources: map[string]int64{"VCPU": 3, "PGPU": 2}}}
+	split.Request.Question.GPUs = new(wire.GPUs)
+	whole.Request.Question.Groups = []wire.Group{{Resources: map[string]int64{"VCPU": 5, "PGPU": 3}}}
+	if got, want := split.Record().Wants, whole.Record().Wants; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRecordTextIsValidAndWithinItsLimit(t *testing.T) {
+	for text, want := range map[string]string{"abcd": "abcd", "abcde": "abcd", "abcé": "abc", "a\x00b\x00": "ab", "a\xffb": "a?b"} {
+		if got := RecordText(text, 4); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestEachNewFeatureNeedsANewWaiter(t *testing.T) {
+	for i, d := range []Description{{}, {Requeue: 1}, {Notify: true}, {Job: Job{Copy: new(projectcopy.Copy)}}, {Job: Job{Needs: Needs{Image: new(container.Image)}}}} {
+		if got := d.NeedsNewWaiter(); got != (i > 0) {
+			t.Errorf("%+v: got %t, want %t", d, got, !got)
 		}
 	}
 }

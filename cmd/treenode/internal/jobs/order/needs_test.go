@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 )
 
 func writeFile(t *testing.T, path, text string, mode os.FileMode) {
@@ -138,6 +141,25 @@ func TestScriptNeedsTheActiveEnvironment(t *testing.T) {
 		n.AddWrapped(args, env)
 		if got := string(n.Programs[len(n.Programs)-1].Path); got != dir+"/"+c.want {
 			t.Errorf("%s with %q: got the last program %s, want %s", c.command, c.settings, got, c.want)
+		}
+	}
+}
+
+func TestEveryProgramCountsUnlessItIsCopied(t *testing.T) {
+	dir, env := programDir(t)
+	for command, want := range map[string]int{"./by-env": 0, "./plain": process.CodeNotRunnable, "./inactive": process.CodeNotFound} {
+		n := NeedsOf(command, dir, env)
+		for _, n.Due = range []bool{false, true} {
+			if got := n.FoundAtOrigin().Lacking(); (got != "") != (n.Due && want != 0) {
+				t.Errorf("%s, due=%t: got the lack %q at the origin, want one only for a missing program that is due", command, n.Due, got)
+			}
+		}
+		if got := n.ExitCode(); got != want {
+			t.Errorf("%s: got the exit code %d, want %d", command, got, want)
+		}
+		n.Programs = slices.Insert(n.Programs, 0, Program{Name: []byte("./missing"), Copied: true})
+		if got := n.Lacking(); (got != "") != (want != 0) {
+			t.Errorf("%s after a copied program: got the lack %q, want one: %t", command, got, want != 0)
 		}
 	}
 }
