@@ -415,3 +415,32 @@ func TestJobKeepsOnlyAWritableTMPDIR(t *testing.T) {
 		}
 	}
 }
+
+// The user takes an error to mean that no job will start, and submits the jobs again.
+func TestJobsAreWithdrawnIfTheirIDsCannotBePrinted(t *testing.T) {
+	d := newDesk(t)
+	d.startWaiter()
+	cmd := NewSubmit()
+	cmd.SetArgs(d.args("--cpus 1 --each n=a,b -- train"))
+	cmd.SetErr(io.Discard)
+	cmd.SetOut(writerFunc(func([]byte) (int, error) {
+		if len(d.submissions) > 0 {
+			for _, o := range (<-d.submissions).Orders {
+				_, err := d.client.SubmitJob(t.Context(), o.Record()) // as the waiter has done by now
+				d.check(err)
+			}
+		}
+		return 0, syscall.ENOSPC
+	}))
+	if err := cmd.ExecuteContext(t.Context()); err == nil {
+		t.Error("got no error, want the failure of the output")
+	}
+	list, err := d.client.Jobs(t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{States: []string{wire.JobCanceled}}})
+	if err != nil || len(list.Jobs) != 2 {
+		t.Errorf("got the canceled jobs %+v and the error %v, want both jobs", list.Jobs, err)
+	}
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(b []byte) (int, error) { return f(b) }

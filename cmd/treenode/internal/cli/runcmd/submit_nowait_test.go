@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/transport/wire"
@@ -57,5 +58,20 @@ func TestExitCodeOfSubmissionWithoutWaiting(t *testing.T) {
 				t.Errorf("got exit code %d (%v), want %d", got, err, c.want)
 			}
 		})
+	}
+}
+
+// A submission withdraws a job that it awaits in vain.
+func TestOnlyASingleNewJobWithoutAWaitIsAwaited(t *testing.T) {
+	for i, jobs := range [][]order.Description{
+		{{}}, {{}, {}}, {{Wait: -1}}, {{Wait: time.Second}}, {{AfterFile: "file"}}, {{MaxRunning: 1}}, {{FirstNeeds: new(order.Needs)}},
+	} {
+		b := batch{Batch: new(submit.Batch)}
+		for _, d := range jobs {
+			b.Orders = append(b.Orders, &waiter.Order{Description: d})
+		}
+		if got := b.needsClaimNow(); got != (i == 0) {
+			t.Errorf("%+v: got %t, want %t", jobs, got, !got)
+		}
 	}
 }

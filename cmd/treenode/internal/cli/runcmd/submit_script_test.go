@@ -1,6 +1,8 @@
 package runcmd
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 )
 
@@ -89,4 +92,34 @@ func TestFilesBesideAScriptAreKept(t *testing.T) {
 func isRegularFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
+}
+
+func TestScriptIsTakenWholeOrRejected(t *testing.T) {
+	longest := strings.Repeat("#", jobscript.MaxBytes)
+	for name, c := range map[string]struct{ input, want, wantError string }{
+		"at the limit":    {input: longest, want: longest},
+		"above the limit": {input: longest + "#", wantError: "more than 1 MiB"},
+		"blank":           {input: " \n\t\n"},
+		"byte order mark": {input: "\uFEFF#!/bin/sh\n", want: "#!/bin/sh\n"},
+		"binary":          {input: "\x00ELF\n", wantError: "no script"},
+		"Windows":         {input: "true\r\ntrue\n", wantError: "as on Windows"},
+		"appended data":   {input: "exit\n\x00\r\n", want: "exit\n\x00\r\n"},
+	} {
+		cmd := new(cobra.Command)
+		cmd.SetIn(strings.NewReader(c.input))
+		got, err := readScript(cmd)
+		if string(got) != c.want || (err != nil) != (c.wantError != "") || !strings.Contains(fmt.Sprint(err), c.wantError) {
+			t.Errorf("%s: got %d bytes and the error %v, want %d bytes and the error %q", name, len(got), err, len(c.want), c.wantError)
+		}
+	}
+}
+
+func TestScriptFileIsPrivateAndNeverReplacesAFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "script")
+	if first, second := createScript(path, []byte("secret")), createScript(path, nil); first != nil || !errors.Is(second, os.ErrExist) {
+		t.Fatalf("got the errors %v and %v, want only the second call to fail", first, second)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 {
+		t.Errorf("got the file %v and the error %v, want the mode 0600", info, err)
+	}
 }
