@@ -55,7 +55,8 @@
 //     time, the job continues without a claim. Reservations don't block its new claim once the agent has reported the job,
 //     or a waiting job has found the GPUs in use.
 //   - A job with --claim updates the claim's details only if the claim already has details.
-//   - A nested job that waits checks every few seconds whether it still can start.
+//   - A nested job that waits checks every few seconds whether it still can start. It cannot tell if its request is a
+//     Placement API query. An outer job's CPUs and memory on another machine of the same tree count as if they were here.
 //   - A job of "treenode run" is not listed if its user already has a record with the same random ID.
 //   - In the fair order, a job that refuses its GPUs can rank lower for two seconds, if the queue is waiting for an
 //     absent client just then.

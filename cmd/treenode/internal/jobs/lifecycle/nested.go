@@ -189,8 +189,12 @@ func (n *Nest) withoutOtherTrees(ctx context.Context, claims []devicelock.Claime
 		return claims
 	}
 	own, err := n.Client.Provider(ctx, below)
+	if err != nil {
+		return claims
+	}
 	return slices.DeleteFunc(claims, func(c devicelock.Claimed) bool {
-		return err == nil && c.Root != own.Root && !slices.Contains(c.Traits, "MISC_SHARES_VIA_AGGREGATE")
+		isShared := slices.Contains(c.Traits, "MISC_SHARES_VIA_AGGREGATE")
+		return c.Root != own.Root && !isShared
 	})
 }
 

@@ -62,4 +62,5 @@
 //     until the user's next "treenode jobs" or "treenode wait" reports that.
 //   - If a part on a silent machine has ended by itself, its outcome ends the job only if it arrives before the next
 //     part starts. With --wait 0, a part does not prefer the previous part's machine.
+//   - A job with a Placement API query does not avoid the machines where its name has failed while all others are busy.
 package waiter
