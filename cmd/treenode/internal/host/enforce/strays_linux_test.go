@@ -1,13 +1,21 @@
 package enforce
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
 	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 )
 
 // A stray that stays outside, as under a guard of an earlier release, causes one warning and few requests.
@@ -55,6 +63,115 @@ func TestWhenStraysAreAskedBack(t *testing.T) {
 			w.attempts = map[int]int{old.PID: quickAttempts, foreign.PID: quickAttempts}
 			if w.askForReturn(t.Context(), test.strays); (w.response != nil) != test.want {
 				t.Errorf("%s: got a request: %t, want %t", name, w.response != nil, test.want)
+			}
+		})
+	}
+}
+
+// newStrayWatcher returns a watcher without an agent for a job that has been admitted to a cgroup.
+func newStrayWatcher(t *testing.T, cgroup string, gpus access) *strayWatcher {
+	t.Helper()
+	file, err := newReportFile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { file.Close() })
+	if err := json.NewEncoder(file).Encode(launchReport{Admitted: guard.Response{Cgroup: cgroup}, Access: gpus}); err != nil {
+		t.Fatal(err)
+	}
+	return &strayWatcher{file: file, stderr: io.Discard}
+}
+
+func TestJobIsCheckedUntilItsStraysHaveReturned(t *testing.T) {
+	for name, test := range map[string]struct {
+		responses           []error
+		elapsed             time.Duration // since the last request
+		inFlight, unchecked bool
+	}{
+		"no response yet":       {elapsed: returnInterval, inFlight: true, unchecked: true},
+		"success":               {responses: []error{nil}, elapsed: returnInterval},
+		"a recent failure":      {responses: []error{errOff}, unchecked: true},
+		"a failure, a while on": {responses: []error{errOff}, elapsed: returnInterval, inFlight: true, unchecked: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, response := newStrayWatcher(t, "/job", access{}), make(chan error, 1)
+			w.response, w.failure, w.unchecked, w.askedAt = response, io.EOF, true, time.Now().Add(-test.elapsed)
+			w.present.Store(true)
+			for _, err := range test.responses {
+				response <- err
+			}
+			if reason := w.look(t.Context()); reason != "" || w.present.Load() || w.found.Load() {
+				t.Errorf("%s: got the stop %q or a stray, want neither", name, reason)
+			}
+			if (w.response != nil) != test.inFlight || w.unchecked != test.unchecked {
+				t.Errorf("%s: got a request: %t, and another check: %t; want %t and %t", name, w.response != nil, w.unchecked, test.inFlight, test.unchecked)
+			}
+			if replaced := w.response != response; replaced != (len(test.responses) > 0) {
+				t.Errorf("%s: got the first request completed: %t, want that only after its response", name, replaced)
+			}
+		})
+	}
+}
+
+// openAsGPUs starts a process with the given name that has ordinary files open under the paths of GPUs. The files exist only
+// in its own mount namespace.
+func openAsGPUs(t *testing.T, name string, first, second int) {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), name)
+	if err := os.Symlink("/bin/sh", program); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(program, "-c", fmt.Sprintf("mount -n -t tmpfs none /dev && exec 3>/dev/nvidia%d 4>/dev/nvidia%d && echo && read line", first, second))
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}, GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+	}
+	in, _ := cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Skipf("cannot create a user namespace: %v", err)
+	}
+	t.Cleanup(func() {
+		in.Close()
+		cmd.Wait()
+	})
+	if _, err := out.Read(make([]byte, 1)); err != nil || len(guard.Members()) == 0 {
+		t.Skip("cannot mount in a user namespace, or the kernel lacks CONFIG_PROC_CHILDREN")
+	}
+}
+
+// A process that has been moved back keeps the GPUs that it has opened outside the scope.
+func TestJobIsStoppedForAnotherJobsGPU(t *testing.T) {
+	openAsGPUs(t, "nvtop", 1, 2)
+	openAsGPUs(t, "rank", 1, 0)
+	openAsGPUs(t, "train", 255, 3)
+	scope, wrong := guard.CgroupRoot+guard.OwnCgroup(), access{Own: []int{0}, Others: []int{1, 2, 3}}
+	for name, test := range map[string]struct {
+		cgroup          string
+		gpus            access
+		unchecked, want bool
+	}{
+		"another job's GPU":      {scope, wrong, true, true},
+		"only in a monitor":      {scope, access{Own: []int{0, 3}, Others: []int{1, 2}}, true, false},
+		"never outside":          {scope, wrong, false, false},
+		"in the scope of others": {scope + "/other", wrong, true, false},
+	} {
+		w := newStrayWatcher(t, test.cgroup, test.gpus)
+		w.unchecked = test.unchecked
+		if got := w.look(t.Context()); (got != "") != test.want || strings.Contains(got, `("train") has opened /dev/nvidia3`) != test.want {
+			t.Errorf("%s: got the stop %q, want one for train: %t", name, got, test.want)
+		}
+	}
+	for grace, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Hour: maxStrayGrace} {
+		synctest.Test(t, func(t *testing.T) {
+			w, stops := newStrayWatcher(t, scope, wrong), make(chan process.Stop, 1)
+			w.unchecked, w.grace = true, grace
+			ctx, cancel := context.WithTimeout(t.Context(), 2*maxLookInterval)
+			defer cancel()
+			w.watch(ctx, stops)
+			close(stops)
+			if got := <-stops; got.Grace != want || got.Result != (process.Result{Cause: process.Strayed, Code: process.CodeFailed}) {
+				t.Errorf("got the stop %+v, want a failure of a strayed job with a grace period of %v", got, want)
 			}
 		})
 	}

@@ -232,3 +232,54 @@ func TestWhichProcessesAreExempt(t *testing.T) {
 		}
 	}
 }
+
+// The supervisor is this process. Its descendants count as strays if it is said to be in another cgroup.
+func TestOnlyTheJobsOwnStraysAreMovedBack(t *testing.T) {
+	shell, worker := startShell(t, "train")
+	_, launched := startShell(t, "runc")
+	for launched.name == "runc" { // it has its parent's name until it calls exec
+		launched, _ = readProcess(launched.pid)
+	}
+	uid := uint32(os.Getuid())
+	if reason, err := shell.exemption(uid); reason != "" || err != nil || isJobScope(unitOf(shell.cgroup)) {
+		t.Skip("the guard would move no process out of the test's cgroup")
+	}
+	self, err := readProcess(os.Getpid())
+	noError(t, err)
+	elsewhere := self
+	elsewhere.cgroup = "/elsewhere"
+	fake := &fakeSystemd{}
+	g := fake.newGuard(t)
+	for name, test := range map[string]struct {
+		scope      scope
+		supervisor osProcess
+		want       []osProcess
+	}{
+		"all but the launcher": {scope{uid: uid, supervisor: self.identity}, elsewhere, []osProcess{shell, worker, launched}},
+		"none has left":        {scope{uid: uid, supervisor: self.identity}, self, nil},
+		"another user's scope": {scope{uid: uid + 1, supervisor: self.identity}, elsewhere, nil},
+		"another job's scope":  {scope{uid: uid, supervisor: shell.identity}, elsewhere, []osProcess{worker}},
+	} {
+		fake.calls, test.scope.name = nil, "job"
+		noError(t, g.bringBack(t.Context(), test.scope, test.supervisor))
+		var want []string
+		for _, p := range test.want {
+			want = append(want, fmt.Sprintf("AttachProcessesToUnit[job  [%d]]", p.pid))
+		}
+		slices.Sort(want)
+		if got := slices.Sorted(slices.Values(fake.calls)); !slices.Equal(got, want) {
+			t.Errorf("%s: got the calls %q, want %q", name, got, want)
+		}
+	}
+
+	fake.calls = nil
+	req := Request{UID: uid, Claim: claimUUID}
+	if err := g.reopen(t.Context(), shell, req, nil); err != nil || len(fake.calls) > 0 {
+		t.Errorf("without strays: got the calls %q and the error %v, want no new scope", fake.calls, err)
+	}
+	// The fake creates no cgroup, so the scope cannot get its filter.
+	shell.cgroup = elsewhere.cgroup
+	if err := g.reopen(t.Context(), shell, req, nil); err == nil || len(fake.calls) != 1 || !strings.Contains(fake.calls[0], fmt.Sprintf("[PIDs @au [%d]]", worker.pid)) {
+		t.Errorf("got the calls %q and the error %v, want only a new scope for the worker, and an error", fake.calls, err)
+	}
+}
