@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -286,4 +287,80 @@ func TestDistantCallsDoNotWaitForEarlierOnes(t *testing.T) {
 		}
 		wg.Wait()
 	})
+}
+
+func TestBatchesHaveLimitsAndLoseNoCall(t *testing.T) {
+	for _, c := range []struct{ calls, size, first int }{
+		{wire.TogetherMax + 1, callOverheadBytes, min(wire.TogetherMax, maxBatchBytes/callOverheadBytes)},
+		{11, maxBatchBytes / 10, 10},
+		{10, maxBatchBytes/10 + 1, 9},
+	} {
+		q, r := &batchQueue{}, &request{body: make([]byte, c.size-callOverheadBytes)}
+		for range c.calls {
+			q.waiting = append(q.waiting, &batchedCall{ctx: t.Context(), request: r})
+		}
+		want := slices.Clone(q.waiting)
+		var got []*batchedCall
+		for b := q.takeBatch(); b != nil; b = q.takeBatch() {
+			b.cancel(nil)
+			if got == nil && len(b.calls) != c.first {
+				t.Errorf("calls of %d bytes: the first batch has %d, want %d", c.size, len(b.calls), c.first)
+			}
+			got = append(got, b.calls...)
+		}
+		if !slices.Equal(got, want) || q.batched != c.calls {
+			t.Errorf("calls of %d bytes: %d were taken and %d counted, want all %d in order", c.size, len(got), q.batched, c.calls)
+		}
+	}
+}
+
+// fixedResponse is an http.RoundTripper that gives every request the same response.
+type fixedResponse struct {
+	status int
+	body   string
+}
+
+func (f fixedResponse) RoundTrip(*http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	w.WriteHeader(f.status)
+	_, err := w.WriteString(f.body)
+	return w.Result(), err
+}
+
+func TestResponseToABatchReachesEachCall(t *testing.T) {
+	const ok, limited = `{"status": 200, "body": {}}`, `{"status": 429, "body": {}, "retry_after": 3}`
+	for _, c := range []struct {
+		response fixedResponse
+		want     string // for the second of two calls
+	}{
+		{fixedResponse{200, `{"answers": [` + ok + `,` + limited + `]}`}, "429 after 3"},
+		{fixedResponse{200, `{"answers": [` + limited + `,` + ok + `]}`}, "200"},
+		{fixedResponse{200, `{"answers": [` + ok + `]}`}, "error"},
+		{fixedResponse{200, `{"answers": [` + ok + `,` + ok + `,` + ok + `]}`}, "error"},
+		{fixedResponse{401, "{}"}, "401"},
+		{fixedResponse{408, "{}"}, "408"},
+		{fixedResponse{429, "{}"}, "429"},
+		{fixedResponse{404, "{}"}, "alone"},
+	} {
+		client, err := New([]string{"node:1"}, WithHTTPClient(&http.Client{Transport: c.response}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &request{method: http.MethodGet, path: "/v1/providers/a"}
+		second := &batchedCall{ctx: t.Context(), request: r}
+		q := &batchQueue{waiting: []*batchedCall{{ctx: t.Context(), request: r}, second}}
+		client.sendBatch(client.endpoints.current, q.takeBatch(), "")
+		got := strconv.Itoa(second.result.status)
+		switch {
+		case second.fallback:
+			got = "alone"
+		case second.result.err != nil:
+			got = "error"
+		case second.result.retryAfter != "":
+			got += " after " + second.result.retryAfter
+		}
+		if got != c.want {
+			t.Errorf("response %v: got %q for the second call, want %q", c.response, got, c.want)
+		}
+	}
 }
