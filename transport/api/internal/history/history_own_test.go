@@ -53,3 +53,33 @@ func TestOwnerFilterKeepsOwnIdleNotices(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnerFilterHidesWhatConcernsOthers(t *testing.T) {
+	const id, other = "c0000000-0000-4000-8000-000000000001", "c0000000-0000-4000-8000-000000000002"
+	stop, own := tree.StopIdle{}.Kind(), "consumer:"+id
+	for name, c := range map[string]struct {
+		record audit.Record
+		want   bool
+	}{
+		"stop of her claim":     {audit.Record{Ops: []string{stop}, Targets: []string{own}}, true},
+		"withdrawal of notice":  {audit.Record{Ops: []string{tree.WithdrawIdleNotice{}.Kind()}, Targets: []string{own}}, true},
+		"a further target":      {audit.Record{Ops: []string{stop}, Targets: []string{own, "consumer:" + other}}, false},
+		"a further operation":   {audit.Record{Ops: []string{stop, "claim"}, Targets: []string{own}}, false},
+		"another operation":     {audit.Record{Ops: []string{"claim"}, Targets: []string{own}}, false},
+		"her job among several": {audit.Record{Targets: []string{"job:1", "job:2"}}, true},
+		"another job":           {audit.Record{Targets: []string{"job:1"}}, false},
+	} {
+		f := ownerFilter{caller: &tree.Caller{User: "ann", Project: "ml"}, state: tree.New(), owners: map[string]claimOwner{id: {"ml", "ann"}}, job: "job:2"}
+		r := c.record
+		r.Kind, r.User, r.GlobalRequest, r.More, r.MoreChanges = audit.Change, "root", "req-1", 1, 1
+		if got := f.keep(&r); got != c.want {
+			t.Errorf("%s: got keep() = %t, want %t", name, got, c.want)
+		}
+		if r.GlobalRequest != "" || r.More != 0 || r.MoreChanges != 0 {
+			t.Errorf("%s: got %+v, want no request ID of another user and no counts of omissions", name, r)
+		}
+	}
+	if f := (ownerFilter{}); !f.keep(&audit.Record{Kind: audit.Gap}) {
+		t.Error("a gap in the history was dropped, want it kept")
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/testseed"
+	"github.com/treenode/treenode/transport/api/internal/convert"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func providerName(i int) string { return fmt.Sprintf("p%d", i) }
@@ -91,5 +93,42 @@ func BenchmarkListBelow(b *testing.B) {
 				listBelow(b, s, providerName(n/2), 0)
 			}
 		})
+	}
+}
+
+// An index narrows a listing by one condition only, so matches must check each of them in full.
+func TestProviderMustMeetEveryCondition(t *testing.T) {
+	ref := tree.ByName("Gpu1")
+	id, rootID := tree.UUID{0: 2}, tree.UUID{0: 1}
+	s, _, err := forest(t, 2, func(int) int { return -1 }).Apply(1, tree.Txn{Ops: []tree.Op{
+		tree.CreateProvider{UUID: id, Name: "Gpu1", Parent: tree.ByName("p0")},
+		tree.CreateResourceClass{Class: "CUSTOM_A"}, tree.CreateResourceClass{Class: "CUSTOM_B"},
+		tree.SetInventories{Provider: ref, Inventories: convert.Inventories(map[string]wire.Inventory{"CUSTOM_A": {Total: 1}})},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, _ := s.Find(ref)
+	all := providerFilter{name: "Gpu1", like: "gpu", uuid: id, inTree: "p0", root: rootID, classes: []string{"CUSTOM_A"}}
+	if !all.matches(p) {
+		t.Errorf("%+v does not match, want a match", all)
+	}
+	for name, change := range map[string]func(*providerFilter){
+		"name":         func(f *providerFilter) { f.name = "Gpu" },
+		"like":         func(f *providerFilter) { f.like = "cpu" },
+		"UUID":         func(f *providerFilter) { f.uuid = rootID },
+		"roots":        func(f *providerFilter) { f.rootsOnly = true },
+		"tree":         func(f *providerFilter) { f.root = id },
+		"aggregate":    func(f *providerFilter) { f.memberOf = id },
+		"trait":        func(f *providerFilter) { f.traits = []string{"HW_CPU_X86_AVX"} },
+		"first class":  func(f *providerFilter) { f.classes = []string{"CUSTOM_B", "CUSTOM_A"} },
+		"second class": func(f *providerFilter) { f.classes = []string{"CUSTOM_A", "CUSTOM_B"} },
+		"device":       func(f *providerFilter) { f.device = "x" },
+	} {
+		f := all
+		change(&f)
+		if f.matches(p) {
+			t.Errorf("the provider matches although it fails the condition %q, want no match", name)
+		}
 	}
 }
