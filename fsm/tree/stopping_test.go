@@ -68,3 +68,16 @@ func TestStoppingJobsOccupyAllThatWasReleased(t *testing.T) {
 	}
 	equal(t, "the occupied amounts", got, map[string]int64{"VCPU": 5, "MEMORY_MB": 64, "DISK_GB": 10})
 }
+
+func TestStopOfOneJobKeepsTheOthers(t *testing.T) {
+	a, b := StoppingJob{Consumer: UUID{0: 1, 10: 1}}, StoppingJob{Consumer: UUID{0: 2, 1: 2, 2: 2, 3: 2, 4: 2, 5: 2, 10: 2, 11: 2, 12: 2, 13: 2, 14: 2, 15: 2}}
+	s := sample(t).WithRules(RulesNewest)
+	s.stopping = []StoppingJobs{{Revision: 1, Jobs: []StoppingJob{a, b}}, {Revision: 2, Jobs: []StoppingJob{a}}, {Revision: 3, Jobs: []StoppingJob{b}}}
+	next := s.tables
+	d := &draft{tables: &next, base: &s.tables, Memory: &Memory{}}
+	if err := d.noteStop(JobOf(a.Consumer)); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "the releases after the stop", next.stopping, []StoppingJobs{{Revision: 1, Jobs: []StoppingJob{b}}, {Revision: 3, Jobs: []StoppingJob{b}}})
+	equal(t, "the first release in the earlier state", s.stopping[0].Jobs, []StoppingJob{a, b})
+}
