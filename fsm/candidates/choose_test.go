@@ -90,9 +90,11 @@ func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
 // earlier ones left free, spread evenly or together as requested, and a consumer is
 // rejected only if nothing fits.
 func TestChoose(t *testing.T) {
-	slowtest.Skip(t)
 	seed := testseed.Get(t)
 	rounds := min(*roundFlag, 3000)
+	if !slowtest.Enabled() {
+		rounds = min(rounds, 500)
+	}
 	t.Logf("%d rounds", rounds)
 	made, rejected := map[int]int{}, map[int]int{}
 	for round := range rounds {
@@ -260,5 +262,106 @@ func TestChooser(t *testing.T) {
 	}
 	if made < 100 {
 		t.Errorf("%d claims: little was compared", made)
+	}
+}
+
+func consumers(first, n int) (all []tree.ConsumerClaim) {
+	for i := range n {
+		all = append(all, tree.ConsumerClaim{Consumer: testUUID(first + i)})
+	}
+	return all
+}
+
+func TestChooserResumesOnlyTheSameRequestAndState(t *testing.T) {
+	w := world{{name: "a", inventories: []testInventory{{class: "VCPU", total: 1}}}, {name: "b", inventories: []testInventory{{class: "VCPU", total: 9}}}}
+	var m Chooser
+	s := w.state(t)
+	for i, step := range []struct {
+		amount  int64
+		release []tree.UUID
+		want    string
+	}{
+		{2, nil, "b:VCPU=2 |"}, {1, nil, "a:VCPU=1 |"}, {1, nil, "b:VCPU=1 |"}, {1, []tree.UUID{testUUID(5001)}, "a:VCPU=1 |"},
+	} {
+		if step.release != nil {
+			s, _, _ = s.Apply(2, tree.Txn{Ops: []tree.Op{tree.Release{Consumers: step.release}}}, nil)
+		}
+		claim, next, err := m.Choose(s, 2, &Choice{Request: Request{Groups: []Group{newGroup("", Resource{"VCPU", step.amount})}}, Consumers: consumers(5000+i, 1)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := takenText(w, claim.Consumers[0].Allocations); got != step.want {
+			t.Errorf("choice %d takes %s, want %s", i, got, step.want)
+		}
+		s = next
+	}
+}
+
+func TestOpsDescribeEveryConsumer(t *testing.T) {
+	for _, c := range []Choice{{For: 5}, {Lease: 30}} {
+		c.Consumers, c.Names = consumers(5000, 3), []string{"a", "b", "c"}
+		c.Terms, c.Outer, c.Details = tree.HoldTerms{Grace: 9}, holder, tree.Details{PID: 7}
+		claim := tree.Claim{Consumers: c.Consumers[1:]}
+		want := []tree.Op{claim}
+		for i, name := range []string{"b", "c"} {
+			id := testUUID(5001 + i)
+			want = append(want, tree.SetHold{Consumer: id, For: c.For, Lease: c.Lease}, tree.SetHoldTerms{Consumer: id, HoldTerms: c.Terms},
+				tree.SetOuter{Consumer: id, Outer: holder}, tree.SetDetails{Consumer: id, Details: c.Details}, tree.SetName{Of: tree.OfConsumer, UUID: id, Name: name})
+		}
+		if got := c.Ops(claim, 1); !reflect.DeepEqual(got, want) {
+			t.Errorf("got the operations %+v, want %+v", got, want)
+		}
+	}
+}
+
+// Whatever the step limit, a claim that fits is never reported as having no room.
+func TestStepLimitIsNoLackOfRoom(t *testing.T) {
+	s := gpuFarm("t4* t4*", "t4 a100", "a100 a100 a100 a100").state(t)
+	for _, c := range []Choice{{}, {Level: computeNodeTrait}, {Level: computeNodeTrait, Together: true}} {
+		for _, r := range []*Request{gpuRequest(2, nil), oneModel(2, "", 0)} {
+			c.Request, c.Consumers = *r, consumers(5000, 2)
+			err := ErrTooHard
+			for errors.Is(err, ErrTooHard) && c.Request.MaxSteps < 1000 {
+				c.Request.MaxSteps++
+				_, _, err = Choose(s, 2, &c)
+			}
+			if err != nil || c.Request.MaxSteps <= 2*claimSteps {
+				t.Errorf("%+v: got %v, want success after more than %d steps", c, err, 2*claimSteps)
+			}
+		}
+	}
+}
+
+// A large index is intersected only once the search has returned many trees.
+func TestLateIntersectionLosesNoTree(t *testing.T) {
+	var w world
+	const hosts = 3 * deferIntersection
+	for i := range hosts {
+		traits := [][]string{{"CUSTOM_A", "CUSTOM_B"}, {"CUSTOM_A"}, {"CUSTOM_B"}}[i%3]
+		w = append(w, &testProvider{name: fmt.Sprint("h", i), traits: traits, inventories: []testInventory{{class: "VCPU", total: 1}}})
+	}
+	r := &Request{Groups: []Group{{Suffix: "a", Resources: []Resource{{"VCPU", 1}}, Required: [][]string{{"CUSTOM_A"}, {"CUSTOM_B"}}}}}
+	if got := len(collect(t, w.state(t), r)); got != hosts/3 {
+		t.Errorf("got %d candidates, want %d", got, hosts/3)
+	}
+}
+
+func TestLimitsCountAllGroupsAndCopies(t *testing.T) {
+	w := world{{name: "host", inventories: []testInventory{{class: "VCPU", total: 64}, {class: "VGPU", total: 64, used: 2}}}}
+	s, _, err := w.state(t).WithRules(tree.RulesNewest).Apply(2, tree.Txn{Ops: []tree.Op{
+		tree.SetLimit{Project: "p", Class: "VCPU", Amount: 20}, tree.SetLimit{Project: "p", Class: "VGPU", Amount: 11},
+		tree.SetLimit{Project: "p", Class: "DISK_GB", Amount: 0}, tree.SetUserLimit{User: "u", Class: "VGPU", Amount: 11},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &Request{Groups: []Group{newGroup("", Resource{"VCPU", 1}), newGroup("a", Resource{"VCPU", 1}, Resource{"VGPU", 1}), newGroup("b", Resource{"VCPU", 1}, Resource{"VGPU", 2})}}
+	for times, want := range map[int64]bool{3: false, 4: true} {
+		if project, user := Beyond(s, "p", r, times) != nil, beyondUser(s, "u", r, times) != nil; project != want || user != want {
+			t.Errorf("%d copies exceed the project's limit: %t, and the user's: %t; want %t", times, project, user, want)
+		}
+	}
+	if times, limit := Allowed(s, "p", r); times != 3 || limit == nil || limit.Class != "VGPU" {
+		t.Errorf("Allowed() = %d, %+v; want 3 and the limit on VGPU", times, limit)
 	}
 }

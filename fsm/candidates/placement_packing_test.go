@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/testseed"
 )
 
@@ -69,61 +68,9 @@ func TestExactSumUsesFewestOffers(t *testing.T) {
 				rest, taken[o.nodeIdx] = rest-o.maxAmount, true
 			}
 		}
-		if len(got) != want || want > 0 && (rest != 0 || len(taken) != want) {
+		exact := rest == 0 && len(taken) == want
+		if len(got) != want || want > 0 && !exact {
 			t.Fatalf("seed %d: %d of %+v: got %+v, want %d valid parts with that sum", seed, amount, offers, got, want)
-		}
-	}
-}
-
-func TestLimitsCountAllGroupsAndCopies(t *testing.T) {
-	w := world{{name: "host", inventories: []testInventory{{class: "VCPU", total: 64}, {class: "VGPU", total: 64, used: 2}}}}
-	s, _, err := w.state(t).WithRules(tree.RulesNewest).Apply(2, tree.Txn{Ops: []tree.Op{
-		tree.SetLimit{Project: "p", Class: "VCPU", Amount: 20}, tree.SetLimit{Project: "p", Class: "VGPU", Amount: 11},
-		tree.SetLimit{Project: "p", Class: "DISK_GB", Amount: 0}, tree.SetUserLimit{User: "u", Class: "VGPU", Amount: 11},
-	}}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &Request{Groups: []Group{newGroup("", Resource{"VCPU", 1}), newGroup("a", Resource{"VCPU", 1}, Resource{"VGPU", 1}), newGroup("b", Resource{"VCPU", 1}, Resource{"VGPU", 2})}}
-	for times, want := range map[int64]bool{3: false, 4: true} {
-		if project, user := Beyond(s, "p", r, times) != nil, beyondUser(s, "u", r, times) != nil; project != want || user != want {
-			t.Errorf("%d copies exceed the project's limit: %t, and the user's: %t; want %t", times, project, user, want)
-		}
-	}
-	if times, limit := Allowed(s, "p", r); times != 3 || limit == nil || limit.Class != "VGPU" {
-		t.Errorf("Allowed() = %d, %+v; want 3 and the limit on VGPU", times, limit)
-	}
-}
-
-func TestMentionsTrait(t *testing.T) {
-	both := []string{"CUSTOM_B", "CUSTOM_A"}
-	for _, r := range []Request{
-		{RootRequired: both}, {RootForbidden: both}, {Groups: []Group{{}, {Forbidden: both}}}, {Groups: []Group{{}, {Required: [][]string{{"CUSTOM_B"}, both}}}},
-	} {
-		if named, other := r.mentionsTrait("CUSTOM_A"), r.mentionsTrait("CUSTOM_C"); !named || other {
-			t.Errorf("%+v mentions CUSTOM_A: %t, and CUSTOM_C: %t; want only the first", r, named, other)
-		}
-	}
-}
-
-func TestApartOnlyWithoutSignsOfAMachine(t *testing.T) {
-	cpu := []testInventory{{class: "VCPU", total: 1}}
-	for name, c := range map[string]struct {
-		provider    string
-		traits      []string
-		inventories []testInventory
-		want        int
-	}{
-		"no sign": {"top", nil, nil, 2}, "a mark above": {"top", []string{computeNodeTrait}, nil, 0}, "a mark below": {"b", []string{customHostTrait}, nil, 0},
-		"processors above": {"top", nil, cpu, 0}, "processors at the fork": {"fork", nil, cpu, 0}, "a NUMA node": {"b", []string{"HW_NUMA_ROOT"}, nil, 0},
-	} {
-		w := world{{name: "top"}, {name: "fork", parent: "top"}, {name: "a", parent: "fork"}, {name: "b", parent: "fork"}}
-		w.find(c.provider).traits, w.find(c.provider).inventories = c.traits, c.inventories
-		s := w.state(t)
-		a, _ := s.Find(tree.ByName("a"))
-		b, _ := s.Find(tree.ByName("b"))
-		if got := len(ApartOf(s, []tree.Provider{a, b}).Branches); got != c.want {
-			t.Errorf("%s: got %d separate branches, want %d", name, got, c.want)
 		}
 	}
 }

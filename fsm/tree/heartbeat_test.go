@@ -42,3 +42,14 @@ func TestMissedHeartbeats(t *testing.T) {
 	gone := mustApply(t, silent, Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true})
 	equal(t, "silent after its removal", gone.NumSilent()+gone.NumPulses(), 1)
 }
+
+func TestInvalidPulseIsSkippedAlone(t *testing.T) {
+	s := mustApply(t, sample(t), SetPulses{[]PulseOf{
+		pulse(77, 10, 0), pulse(1, maxHeartbeatInterval+1, 0), pulse(2, 10, -1), pulse(3, maxHeartbeatInterval, 0), pulse(4, 10, 5),
+	}})
+	var got []string
+	for p := range s.Pulses() {
+		got = append(got, p.Name())
+	}
+	equal(t, "the hosts with an agent", got, []string{"numa1", "nic"})
+}
