@@ -64,6 +64,8 @@ func TestWrappedProgram(t *testing.T) {
 	for command, want := range map[string]string{
 		"python a.py":                        "",
 		"timeout 1h nice python a.py":        "python",
+		"time -o log stdbuf -o L python":     "python",
+		"env -u A taskset 3 nohup python":    "python",
 		"timeout 1h conda run -n lab python": "",
 	} {
 		if got := WrappedProgram(strings.Fields(command)); got != want {

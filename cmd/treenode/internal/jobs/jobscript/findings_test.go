@@ -1,7 +1,10 @@
 package jobscript
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -157,6 +160,56 @@ func TestPausesOfScriptThatDoesNotWait(t *testing.T) {
 	} {
 		if got := Check(Job{Args: []string{"sh", "-c", script}}).Pauses; got != want {
 			t.Errorf("%s: got %v, want %v", script, got, want)
+		}
+	}
+}
+
+func TestReportOfASweepHasTheFindingsOfAllJobs(t *testing.T) {
+	first := errors.New("first")
+	var got Report
+	got.Add(Report{Warnings: []string{"a"}, Paths: []Path{{Path: "/a"}}})
+	got.Add(Report{Refusal: first, Warnings: []string{"a", "b", "c"}, NeedsIndex: true, Daemons: Daemons{hasContainer: true}})
+	got.Add(Report{Refusal: errors.New("second"), Paths: []Path{{Path: "/b"}}})
+	want := Report{
+		Refusal: first, Warnings: []string{"a", "b", "c"}, NeedsIndex: true,
+		Paths: []Path{{Path: "/a"}, {Path: "/b"}}, Daemons: Daemons{hasContainer: true},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestStartupFilesOfAShell(t *testing.T) {
+	inHome(t, map[string]string{".bash_login": "", ".profile": ""})
+	t.Setenv("ZDOTDIR", "")
+	t.Setenv("BASH_ENV", home("bash-env"))
+	t.Setenv("ENV", home("env"))
+	for command, want := range map[string]string{
+		"bash": "bash-env", "bash --login": ".bash_login bash-env", "bash --noprofile -l": "bash-env", "bash -il": ".bash_login",
+		"bash --rcfile ~/rc -i": "rc", "sh": "", "sh -il": ".profile env",
+		"zsh": ".zshenv", "zsh -l": ".zshenv .zprofile .zlogin", "zsh -i": ".zshenv .zshrc",
+	} {
+		args := strings.Fields(command)
+		var names []string
+		for _, path := range startupPaths(args[0], shellOptions(args[1:])) {
+			if !strings.HasPrefix(path, "/etc/") {
+				names = append(names, filepath.Base(path))
+			}
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("%s: got the files %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestAdviceForVariablesOfSlurm(t *testing.T) {
+	for name, want := range map[string]string{
+		"ARRAY_JOB_ID": "differs for each job", "RESTART_COUNT": "TREENODE_PART - 1", "TMPDIR": "mktemp", "JOB_NODELIST": "hostname",
+		"NNODES": "use 1", "LOCALID": "use 0", "JOB_GPUS": gpuVariable, "CPUS_PER_TASK": "--cpus", "MEM_PER_NODE": "--mem",
+		"GPUS_ON_NODE": "--gpus", "JOB_NAME": "--name", "CLUSTER_NAME": "no equivalent",
+	} {
+		if got := newChecker(Job{}).equivalent("SLURM_" + name); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want advice with %q", name, got, want)
 		}
 	}
 }
