@@ -578,3 +578,34 @@ func TestJobsOfRun(t *testing.T) {
 	l.expectRefusal("bob", "jobs "+first.id(), "no job that you may see")
 	l.expectRefusal("bob", "history "+first.id(), "forbidden")
 }
+
+func TestWaitEndsOnlyWhenNoJobCanBeLeft(t *testing.T) {
+	const waitIsOver = 122
+	done := []wire.Job{{ID: "a0000001", Name: "sweep", State: wire.JobDone}}
+	group := func(state string) wire.JobGroup {
+		return wire.JobGroup{Name: "sweep", States: map[string]int64{wire.JobDone: 6, state: 1}}
+	}
+	n := gpuFarm(t)
+	for name, c := range map[string]struct {
+		list wire.JobList
+		want int
+	}{
+		"all done":            {wire.JobList{Jobs: done}, 0},
+		"incomplete":          {wire.JobList{Jobs: done, Incomplete: true}, waitIsOver},
+		"unknown for now":     {wire.JobList{Unknown: []string{"sweep"}, Incomplete: true}, waitIsOver},
+		"a group still waits": {wire.JobList{Jobs: done, Groups: []wire.JobGroup{group(wire.JobFailed), group(wire.JobWaiting)}}, waitIsOver},
+		"a group still runs":  {wire.JobList{Jobs: done, Groups: []wire.JobGroup{group(wire.JobRunning), group(wire.JobFailed)}}, waitIsOver},
+	} {
+		n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/jobs/search" {
+				store.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(c.list)
+		})
+		if _, errs, code := run(t, "", "wait", "sweep", "--wait", "0", "--endpoint", n.URL); code != c.want {
+			t.Errorf("%s: got exit code %d and %q, want %d", name, code, errs, c.want)
+		}
+	}
+}
