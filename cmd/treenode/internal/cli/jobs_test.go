@@ -609,3 +609,35 @@ func TestWaitEndsOnlyWhenNoJobCanBeLeft(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandFailsIfItMayNotChangeSomeOfTheJobs(t *testing.T) {
+	s := &jobStore{Store: gpuFarm(t), t: t}
+	s.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/jobs/cancel" && r.URL.Path != "/v1/jobs/dismiss" {
+			store.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(`{"waiting":["a0000001"],"dismissed":["a0000001"],"forbidden":["b0000001"]}`))
+	})
+	s.expect("cancel a0000001 b0000001", cmdutil.ExitRejected, "canceled 1 waiting job", "*may not*b0000001*")
+	s.expect("dismiss a0000001 b0000001", cmdutil.ExitRejected, "*1 job*", "*may not*b0000001*")
+}
+
+func TestReleaseGoesOnPastEndedAndWaitingJobs(t *testing.T) {
+	s := newJobStore(t)
+	for _, id := range []string{"a0000007", "a0000008"} {
+		spec := s.spec(id, "next")
+		spec.After = "a0000006"
+		s.submit(spec)
+	}
+	s.expect("cancel --below host-2 --state waiting --yes", cmdutil.ExitUsage, "*cannot be combined*")
+	run(t, "", "claim", "release", "a0000007", "a0000005", "--dry-run", "--endpoint", s.URL)
+	s.expectListed("next a0000005", "a0000005 running, a0000007 waiting, a0000008 waiting")
+	errs := fails(t, s.Store, cmdutil.ExitRejected, "claim", "release", "a0000001", "a0000007", "a0000008", "a0000005")
+	hasInOrder(t, errs, "Of the 4 named, 1 had ended")
+	s.expectListed("next", "a0000007 canceled, a0000008 canceled")
+	if _, err := s.client.Consumer(t.Context(), consumerOfID("a0000005")); client.CodeOf(err) != wire.CodeConsumerNotFound {
+		t.Errorf("the claim of the running job: got the error %v, want it to be gone", err)
+	}
+}
