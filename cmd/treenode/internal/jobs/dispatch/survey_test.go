@@ -1,7 +1,6 @@
 package dispatch
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -32,6 +31,13 @@ func TestFindMachinesLeavesOutOnlyWhatTheJobCannotUse(t *testing.T) {
 		}
 		defer held.Abandon()
 		// An unfit machine is written with a minus. Machine b is busy.
+		namesOf := func(machines []Machine) string {
+			var names []string
+			for _, m := range machines {
+				names = append(names, map[bool]string{true: "-"}[m.Unfit]+m.Name)
+			}
+			return strings.Join(names, " ")
+		}
 		for _, c := range []struct {
 			cpus    int64
 			below   string
@@ -47,17 +53,13 @@ func TestFindMachinesLeavesOutOnlyWhatTheJobCannotUse(t *testing.T) {
 		} {
 			groups := []wire.Group{{Resources: map[string]int64{"VCPU": c.cpus}}}
 			machines, err := FindMachines(t.Context(), l.client, wire.Question{Groups: groups, InOne: "machine", Below: c.below, Avoid: c.exclude})
-			var names []string
-			for _, m := range machines {
-				names = append(names, map[bool]string{true: "-"}[m.Unfit]+m.Name)
-			}
-			if got := strings.Join(names, " "); got != c.want || (err != nil) != (c.want == "") {
-				t.Errorf("%+v: got the machines %q and the error %v", c, got, err)
+			if got := namesOf(machines); got != c.want || (err != nil) != (c.want == "") {
+				t.Errorf("%+v: got the machines %q and the error %v, want %q", c, got, err, c.want)
 			}
 		}
-		machines, err := FindMachines(t.Context(), l.client, wire.Question{Query: "resources=VCPU:1"})
-		if err != nil || slices.ContainsFunc(machines, func(m Machine) bool { return m.Unfit }) {
-			t.Errorf("a pasted query: got the machines %+v and the error %v, want none unfit", machines, err)
+		machines, err := FindMachines(t.Context(), l.client, wire.Question{Query: "resources=VCPU:2"})
+		if got, want := namesOf(machines), "a b c -gpu-1 -gpu-2"; err != nil || got != want {
+			t.Errorf("a pasted query: got the machines %q and the error %v, want %q", got, err, want)
 		}
 	})
 }
