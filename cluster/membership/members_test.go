@@ -233,7 +233,7 @@ func TestFullClusterGivesUpOnlyReplacedMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		if gone, err := m.findDisplaced(t.Context(), joinRequest{RaftID: "n2@a", Peer: "n2:1"}, w.servers, true); errs.CodeIn(err) != c.want || len(gone) != c.wantGone {
-			t.Errorf("%+v: got the displaced members %v, %v", c, gone, err)
+			t.Errorf("%+v: got the displaced members %v, %v; want %d and the code %q", c, gone, err, c.wantGone, c.want)
 		}
 	}
 }

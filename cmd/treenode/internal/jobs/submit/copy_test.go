@@ -62,7 +62,7 @@ func TestProgramsOfAJobWithACopy(t *testing.T) {
 			got = append(got, string(p.Name)+map[bool]string{true: "*"}[p.Copied])
 		}
 		if !slices.Equal(got, strings.Fields(c.want)) {
-			t.Errorf("%+v: got the programs %q", c, got)
+			t.Errorf("%+v: got the programs %q, want %q", c, got, c.want)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestContainerOfEveryJobIsChecked(t *testing.T) {
 			b.Orders = append(b.Orders, o)
 		}
 		if err := b.CheckContainers(); (err != nil) != c.fails || (len(b.notices) > 0) != c.warns {
-			t.Errorf("%+v: got the error %v and the warnings %q", c, err, b.notices)
+			t.Errorf("%+v: got the error %v and the warnings %q, want an error: %t, and warnings: %t", c, err, b.notices, c.fails, c.warns)
 		}
 	}
 }

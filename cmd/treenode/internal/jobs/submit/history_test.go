@@ -339,7 +339,7 @@ func TestSubmissionIsRepeatedOnlyIfAReplacedJobCausedItsFailure(t *testing.T) {
 		h.records[0].RetriedAs = c.retriedAs
 		again := e.ResolveConflict(t.Context(), rejection(c.code, "rejected"))
 		if replaced := fill(); again != c.again || (again && replaced != idOf(c.replaced)) {
-			t.Errorf("%+v: got another attempt: %t, which replaces job %s", c, again, replaced)
+			t.Errorf("%+v: got another attempt: %t, which replaces job %s; want %t and %s", c, again, replaced, c.again, idOf(c.replaced))
 		}
 	}
 }
