@@ -211,42 +211,15 @@ func markSimulated(ctx context.Context, c *client.Client, machines []Machine) er
 // markUnfit marks the machines that are known to be too small for a question. If all are, it marks none, and
 // leaves it to the queue to explain why.
 func markUnfit(ctx context.Context, c *client.Client, q wire.Question, machines []Machine) {
-	nothingFits := func() bool {
-		e, err := c.Explain(ctx, q)
-		return err == nil && !e.Cut && e.Found+e.Taken+e.OutOfService == 0
-	}
 	var unfit []int
 	for i, m := range machines {
 		q.Below = m.UUID
-		isUnfit := nothingFits()
-		// The explanation of a Placement API query does not tell a busy machine from a small one. It is repeated
-		// because a claim may have ended in between.
-		if isUnfit && q.Query != "" {
-			isUnfit = isUnclaimed(ctx, c, q) && nothingFits()
-		}
-		if isUnfit {
+		e, err := c.Explain(ctx, q)
+		if err == nil && !e.Cut && e.Found+e.Taken+e.OutOfService == 0 {
 			unfit = append(unfit, i)
 		}
 	}
 	for _, i := range unfit {
 		machines[i].Unfit = len(unfit) < len(machines)
 	}
-}
-
-// isUnclaimed reports whether nothing is claimed of the classes that a Placement API query names, either in the tree
-// of q.Below or in a shared pool. It returns false if it cannot tell.
-func isUnclaimed(ctx context.Context, c *client.Client, q wire.Question) bool {
-	for _, filter := range []client.ProviderFilter{{InTree: q.Below}, {Traits: []string{"MISC_SHARES_VIA_AGGREGATE"}}} {
-		for p, err := range c.Providers(ctx, filter) {
-			if err != nil {
-				return false
-			}
-			for class, inventory := range p.Inventories {
-				if inventory.Used > 0 && strings.Contains(q.Query, class) {
-					return false
-				}
-			}
-		}
-	}
-	return true
 }

@@ -57,10 +57,6 @@ func TestFindMachinesLeavesOutOnlyWhatTheJobCannotUse(t *testing.T) {
 				t.Errorf("%+v: got the machines %q and the error %v, want %q", c, got, err, c.want)
 			}
 		}
-		machines, err := FindMachines(t.Context(), l.client, wire.Question{Query: "resources=VCPU:2"})
-		if got, want := namesOf(machines), "a b c -gpu-1 -gpu-2"; err != nil || got != want {
-			t.Errorf("a pasted query: got the machines %q and the error %v, want %q", got, err, want)
-		}
 	})
 }
 

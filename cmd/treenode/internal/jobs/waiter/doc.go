@@ -63,5 +63,5 @@
 //   - If a part on a silent machine has ended by itself, its outcome ends the job only if it arrives before the next
 //     part starts. With --wait 0, a part does not prefer the previous part's machine.
 //   - A job with a Placement API query does not avoid the machines where its name has failed while all others are busy.
-//     A machine that is too small for it is left out only if none of the query's classes is claimed in its tree at the submission.
+//     If some machine has room for it at the submission, it leaves out those that are busy then.
 package waiter
