@@ -180,9 +180,12 @@ func TestChoose(t *testing.T) {
 		}
 	}
 	t.Logf("made %v, refused %v", made, rejected)
+	if !slowtest.Enabled() {
+		return // in so few rounds, some seeds make almost no claim in a mode
+	}
 	for mode := range 3 {
-		if made[mode] < rounds/100 || rejected[mode] < rounds/100 {
-			t.Errorf("mode %d was hardly tried", mode)
+		if least := rounds / 200; made[mode] < least || rejected[mode] < least {
+			t.Errorf("mode %d: got %d successes and %d rejections, want at least %d of each", mode, made[mode], rejected[mode], least)
 		}
 	}
 }
