@@ -632,7 +632,9 @@ func TestReleaseGoesOnPastEndedAndWaitingJobs(t *testing.T) {
 		s.submit(spec)
 	}
 	s.expect("cancel --below host-2 --state waiting --yes", cmdutil.ExitUsage, "*cannot be combined*")
-	run(t, "", "claim", "release", "a0000007", "a0000005", "--dry-run", "--endpoint", s.URL)
+	if _, errs, code := run(t, "", "claim", "release", "a0000007", "a0000005", "--dry-run", "--endpoint", s.URL); code != 0 {
+		t.Errorf("a dry run: got exit code %d and %q, want 0", code, errs)
+	}
 	s.expectListed("next a0000005", "a0000005 running, a0000007 waiting, a0000008 waiting")
 	errs := fails(t, s.Store, cmdutil.ExitRejected, "claim", "release", "a0000001", "a0000007", "a0000008", "a0000005")
 	hasInOrder(t, errs, "Of the 4 named, 1 had ended")

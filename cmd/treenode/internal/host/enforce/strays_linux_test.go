@@ -16,6 +16,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // A stray that stays outside, as under a guard of an earlier release, causes one warning and few requests.
@@ -129,14 +130,14 @@ func openAsGPUs(t *testing.T, name string, first, second int) {
 	in, _ := cmd.StdinPipe()
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
-		t.Skipf("cannot create a user namespace: %v", err)
+		slowtest.Unable(t, "cannot create a user namespace: "+err.Error())
 	}
 	t.Cleanup(func() {
 		in.Close()
 		cmd.Wait()
 	})
 	if _, err := out.Read(make([]byte, 1)); err != nil || len(guard.Members()) == 0 {
-		t.Skip("cannot mount in a user namespace, or the kernel lacks CONFIG_PROC_CHILDREN")
+		slowtest.Unable(t, "cannot mount in a user namespace, or the kernel lacks CONFIG_PROC_CHILDREN")
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 // The tests in this file are not parallel, because they signal and reap the children of this process.
@@ -21,7 +23,7 @@ import (
 func startLeader(t *testing.T, name, setup string) process {
 	t.Helper()
 	if _, err := os.Stat("/proc/thread-self/children"); err != nil {
-		t.Skip("the kernel lacks CONFIG_PROC_CHILDREN")
+		slowtest.Unable(t, "the kernel lacks CONFIG_PROC_CHILDREN")
 	}
 	program := filepath.Join(t.TempDir(), name)
 	if err := os.Symlink("/bin/sh", program); err != nil {
@@ -38,7 +40,9 @@ func startLeader(t *testing.T, name, setup string) process {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	out.Read(make([]byte, 1))
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		t.Fatalf("got the error %v from the shell's output, want a line after its setup", err)
+	}
 	p, _ := readProcess(cmd.Process.Pid)
 	return p
 }

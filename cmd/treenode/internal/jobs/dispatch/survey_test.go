@@ -30,7 +30,7 @@ func TestFindMachinesLeavesOutOnlyWhatTheJobCannotUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer held.Abandon()
-		// An unfit machine is written with a minus. Machine b is busy.
+		// An unfit machine is written with a minus.
 		namesOf := func(machines []Machine) string {
 			var names []string
 			for _, m := range machines {
@@ -38,6 +38,7 @@ func TestFindMachinesLeavesOutOnlyWhatTheJobCannotUse(t *testing.T) {
 			}
 			return strings.Join(names, " ")
 		}
+		// Machine b is busy.
 		for _, c := range []struct {
 			cpus    int64
 			below   string

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
+	"github.com/treenode/treenode/internal/slowtest"
 )
 
 func TestLinksIntoTheProjectLeadIntoTheCopy(t *testing.T) {
@@ -45,7 +46,7 @@ func TestDirectoryOfAnotherUserIsNoCopy(t *testing.T) {
 		_ = os.Chown(foreign, 1, -1) // the owner is checked below
 	}
 	if info, err := os.Stat(foreign); err != nil || int(statOf(info).Uid) == os.Geteuid() {
-		t.Skip("the test needs a directory of another user")
+		slowtest.Unable(t, "the test needs a directory of another user")
 	}
 	must(t, os.Symlink(foreign, c.Path()))
 	c.Suffix = "/."
