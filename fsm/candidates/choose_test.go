@@ -91,7 +91,7 @@ func chosenIn(s *tree.State, c *Choice) (claims [][]tree.AllocationOf) {
 // rejected only if nothing fits.
 func TestChoose(t *testing.T) {
 	seed := testseed.Get(t)
-	rounds := min(*roundFlag, 3000)
+	rounds := *roundFlag
 	if !slowtest.Enabled() {
 		rounds = min(rounds, 500)
 	}
@@ -184,7 +184,7 @@ func TestChoose(t *testing.T) {
 		return // in so few rounds, some seeds make almost no claim in a mode
 	}
 	for mode := range 3 {
-		if least := rounds / 200; made[mode] < least || rejected[mode] < least {
+		if least := rounds / 100; made[mode] < least || rejected[mode] < least {
 			t.Errorf("mode %d: got %d successes and %d rejections, want at least %d of each", mode, made[mode], rejected[mode], least)
 		}
 	}
