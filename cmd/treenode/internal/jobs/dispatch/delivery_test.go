@@ -110,3 +110,19 @@ func TestCopyIsDeliveredOnceAndAgainAfterAFailureOrItsRemoval(t *testing.T) {
 		})
 	}
 }
+
+func TestMachineNeedsTheResultsOfEveryPredecessor(t *testing.T) {
+	c := &projectcopy.Copy{Project: []byte(t.TempDir() + "/project"), Suffix: "-a"}
+	for _, id := range []string{"a", "b"} {
+		writeFile(t, string(c.Project)+"@earlier/.treenode-copy/marks/"+id, "", 0o600)
+	}
+	for predecessors, want := range map[string]string{"": "", "a b": "", "c a b": "c", "a c b": "c", "a b c": "c"} {
+		req := request{Copy: c}
+		for id := range strings.FieldsSeq(predecessors) {
+			req.Marks = append(req.Marks, projectcopy.Mark{Project: c.Project, Job: id})
+		}
+		if got := req.checkCopy(); got.LacksMarks != want || got.CopyError != "" {
+			t.Errorf("after the jobs %q: got the reply %+v, want only the marks %q missing", predecessors, got, want)
+		}
+	}
+}
