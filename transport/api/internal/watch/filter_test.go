@@ -63,7 +63,7 @@ func TestWatchCountsItsOwnPartOfALargeCommand(t *testing.T) {
 					t.Fatal(err)
 				}
 				if event.Change != nil {
-					listed, omitted = listed+len(event.Change.Changes), omitted+int(event.Change.MoreChanges)
+					listed, omitted = listed+len(event.Change.Changes), omitted+event.Change.MoreChanges
 				}
 			}
 			return listed, omitted
