@@ -210,7 +210,13 @@ func matchLines(text string, lines ...string) bool {
 // expect checks all lines that a command prints.
 func (l *testLab) expect(user, command string, lines ...string) {
 	l.t.Helper()
-	if got := l.do(user, strings.Fields(command)...); !matchLines(got, lines...) {
+	got := l.do(user, strings.Fields(command)...)
+	// A busy machine can cause an election at any time. For a few seconds, "status" then says that it is incomplete.
+	for deadline := time.Now().Add(time.Minute); strings.Contains(got, "the leader has just changed") && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+		got = l.do(user, strings.Fields(command)...)
+	}
+	if !matchLines(got, lines...) {
 		l.t.Errorf("%s: treenode %s:\n%s\nwant:\n%s", user, command, got, strings.Join(lines, "\n"))
 	}
 }
