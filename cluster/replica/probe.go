@@ -25,13 +25,13 @@ func (r *probedRaft) CurrentTerm() uint64   { r.beforeRead(); return r.Raft.Curr
 func (r *probedRaft) CommitIndex() uint64   { r.beforeRead(); return r.Raft.CommitIndex() }
 func (r *probedRaft) LastIndex() uint64     { r.beforeRead(); return r.Raft.LastIndex() }
 
-// startRaft starts Raft, with the network's probe if it has one.
-func (r *Replica) startRaft(config *raft.Config, storage raftfix.Storage) (*probedRaft, error) {
+// startRaft starts Raft, with the network's probe if it has one. The probe then wraps storage.
+func (r *Replica) startRaft(config *raft.Config, storage *raftfix.Storage) (*probedRaft, error) {
 	p, probed := r.config.Network.(probe)
 	if probed {
-		storage = p.WrapStorage(storage)
+		*storage = p.WrapStorage(*storage)
 	}
-	server, err := raftfix.Start(config, fsmAdapter{r}, storage, r.transport)
+	server, err := raftfix.Start(config, fsmAdapter{r}, *storage, r.transport)
 	if err != nil {
 		return nil, err
 	}
