@@ -31,10 +31,11 @@ type testServer struct {
 	shutDown     func()
 	otherWriters func() // passed to Close
 
-	flush      atomic.Int64 // how long each write of entries takes
-	diskFails  atomic.Bool
-	lastHooked atomic.Uint64 // the last index passed to Hooks.Applied
-	restores   atomic.Int64  // calls of Hooks.Restored
+	flush       atomic.Int64 // how long each write of entries takes
+	diskFails   atomic.Bool
+	shortOfDisk atomic.Bool
+	lastHooked  atomic.Uint64 // the last index passed to Hooks.Applied
+	restores    atomic.Int64  // calls of Hooks.Restored
 }
 
 // testDisk delays or fails a server's writes of entries.
@@ -99,10 +100,11 @@ func (s *testServer) start() error {
 	}
 	defer synctest.Wait() // for the first scrub, which takes the same mutex as a delayed write
 	return r.Start(Hooks{
-		Applied:  func(index uint64, _ []byte) { s.lastHooked.Store(index) },
-		Restored: func() { s.restores.Add(1) },
-		Lead:     func(ctx context.Context) { s.terms <- ctx },
-		Seated:   s.seated,
+		Applied:     func(index uint64, _ []byte) { s.lastHooked.Store(index) },
+		Restored:    func() { s.restores.Add(1) },
+		Lead:        func(ctx context.Context) { s.terms <- ctx },
+		Seated:      s.seated,
+		ShortOfDisk: s.shortOfDisk.Load,
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -41,6 +42,9 @@ func (h *history) client(number int, first *cluster.View) {
 		if number < writers && random.IntN(2) == 0 {
 			w := &write{client: number, register: random.IntN(registers), value: firstTotal + n*clients + int64(number)}
 			w.command = writeOf(requestID(random), w.register, w.value)
+			if h.trims != nil && random.IntN(2) == 0 {
+				w.command.Txn.Ops = slices.Repeat(w.command.Txn.Ops, largeWriteOps/2)
+			}
 			w.startTick = h.record.now()
 			h.record.addWrite(w)
 			if h.proposeWithRetries(random, w) {

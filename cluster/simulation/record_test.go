@@ -143,7 +143,7 @@ func (r *record) checkContent(t testing.TB, writes []*write, first *cluster.View
 		}
 		for len(writes) > 0 && writes[0].revision <= x.view.Tree.Revision() {
 			values[writes[0].register] = writes[0].value
-			counts[writes[0].register]++
+			counts[writes[0].register] += uint64(len(writes[0].command.Txn.Ops))
 			writes = writes[1:]
 		}
 		for i := range registers {
@@ -154,7 +154,7 @@ func (r *record) checkContent(t testing.TB, writes []*write, first *cluster.View
 				continue
 			}
 			inventory, _ := p.Inventory(class)
-			generation := before.Generation() + 2*counts[i]
+			generation := before.Generation() + counts[i]
 			if inventory.Total != values[i] || p.Generation() != generation {
 				t.Errorf("%v: register %d has value %d and generation %d; the writes make %d and %d",
 					x, i, inventory.Total, p.Generation(), values[i], generation)
