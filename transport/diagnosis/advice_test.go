@@ -35,3 +35,13 @@ func TestRemediesKeepData(t *testing.T) {
 		}
 	}
 }
+
+// A full node frees its own log, except in these two cases.
+func TestFullDiskAdviceCoversLogsThatDoNotShrink(t *testing.T) {
+	want := regexp.MustCompile(`node is down, free .* and restart it.*--raft-log bolt.*smaller --disk-reserve`)
+	for _, code := range []fault.Code{fault.DiskFull, fault.WriteNoSpace} {
+		if got := Remedy(string(code), ""); !want.MatchString(got) {
+			t.Errorf("the advice for %s is %q, want a match for %q", code, got, want)
+		}
+	}
+}
