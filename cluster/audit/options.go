@@ -17,7 +17,7 @@ type Options struct {
 	// files are retained.
 	FileBytes int64
 	Files     int
-	// Stall limits how long Add and Sync wait for the disk.
+	// Stall limits how long Add and Sync wait for a disk that makes no progress.
 	Stall time.Duration
 	// Failed is called once, with the error that stopped the writer.
 	Failed func(error)

@@ -1,0 +1,61 @@
+package audit
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A small command can keep many records in memory, so the queue counts its write set.
+func TestQueueIsLimitedInBytes(t *testing.T) {
+	var txn tree.Txn
+	for i := range 2000 {
+		txn.Ops = append(txn.Ops, tree.CreateProvider{UUID: tree.UUID{1, byte(i), byte(i >> 8)}, Name: fmt.Sprint("host-", i)})
+	}
+	batch := tree.New().Batch()
+	if _, err := batch.Apply(1, txn, nil); err != nil {
+		t.Fatal(err)
+	}
+	fitting := uint64(maxQueueBytes/batch.Touched().Retained() + 1) //nolint:gosec // positive
+	synctest.Test(t, func(t *testing.T) {
+		dir, resume := t.TempDir(), make(chan struct{})
+		w := open(t, dir, func(o *Options) { o.Cluster = func() string { <-resume; return "c1" } })
+		var added atomic.Uint64
+		go func() {
+			for index := uint64(1); index <= 2*fitting; index++ {
+				e := testEntry(t, index, 1)
+				e.Results[0].Touched = batch.Touched()
+				if err := w.Add(e); err != nil {
+					t.Error(err)
+				}
+				added.Add(1)
+			}
+		}()
+		synctest.Wait()
+		if got := added.Load(); got != fitting {
+			t.Errorf("a blocked writer accepted %d entries, want %d", got, fitting)
+		}
+		close(resume)
+		synctest.Wait()
+		w.close()
+		if r := mustVerify(t, dir); r.Last != 2*fitting || len(r.Gaps) > 0 {
+			t.Errorf("got the entries up to %d and the gaps %v, want all up to %d", r.Last, r.Gaps, 2*fitting)
+		}
+	})
+}
+
+func TestSyncWaitsForASlowWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := open(t, t.TempDir(), func(o *Options) {
+			o.Cluster = func() string { time.Sleep(testTimeout / 4); return "c1" }
+		})
+		w.add(1, 20, 1)
+		if err := w.Sync(20); err != nil {
+			t.Errorf("Sync returned %v, want success although the queue takes longer than Stall", err)
+		}
+	})
+}
