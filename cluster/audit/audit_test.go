@@ -504,24 +504,18 @@ func TestVerifyFindsAForgedLine(t *testing.T) {
 func TestGaps(t *testing.T) {
 	dir := t.TempDir()
 	w := open(t, dir)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(w.Restored(10)) // auditing started late
+	must(t, w.Restored(10)) // auditing started late
 	w.add(11, 12, 1)
-	must(w.Sync(15)) // 13 to 15 are entries without commands
-	must(w.Restored(12))
-	must(w.Restored(15)) // a local snapshot
+	must(t, w.Sync(15)) // 13 to 15 are entries without commands
+	must(t, w.Restored(12))
+	must(t, w.Restored(15)) // a local snapshot
 	w.add(16, 16, 2)
-	must(w.Sync(16))
+	must(t, w.Sync(16))
 	w.close()
 	w = open(t, dir)
-	must(w.Restored(16))
+	must(t, w.Restored(16))
 	w.add(17, 17, 1)
-	must(w.Restored(30)) // a snapshot from the leader
+	must(t, w.Restored(30)) // a snapshot from the leader
 	w.add(31, 31, 1)
 	w.close()
 	wantLines(t, dir, "begin 0", "gap 1-10", "11.0", "12.0", "through 15", "16.0", "16.1", "through 16", "17.0", "gap 18-30", "31.0")

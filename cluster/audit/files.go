@@ -18,7 +18,7 @@ var fileNamePattern = lazyregexp.New(`^audit-([0-9]{6,12})\.jsonl$`)
 func fileName(number int) string { return fmt.Sprintf("audit-%06d.jsonl", number) }
 
 // listFileNumbers returns the numbers of the audit files in dir, in ascending
-// order.
+// order. It omits empty files, which logrotate leaves, possibly with another owner.
 func listFileNumbers(dir string) ([]int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -26,7 +26,7 @@ func listFileNumbers(dir string) ([]int, error) {
 	}
 	var numbers []int
 	for _, e := range entries {
-		if m := fileNamePattern.FindStringSubmatch(e.Name()); m != nil {
+		if m := fileNamePattern.FindStringSubmatch(e.Name()); m != nil && !isEmpty(filepath.Join(dir, e.Name())) {
 			n, err := strconv.Atoi(m[1])
 			if err != nil || fileName(n) != e.Name() {
 				return nil, fmt.Errorf("%s is not the name of an audit file", e.Name())
@@ -37,6 +37,24 @@ func listFileNumbers(dir string) ([]int, error) {
 	slices.Sort(numbers)
 	return numbers, nil
 }
+
+func isEmpty(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() == 0
+}
+
+func hasHeader(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close() //nolint:errcheck // opened for reading only
+	first, _, err := lineAt(f, 0, maxLine)
+	return err == nil && first.Kind == Begin
+}
+
+// setAside takes a file out of the audit log, but keeps its lines for the operator.
+func setAside(path string) error { return os.Rename(path, path+".damaged") }
 
 // DamageError reports an audit log that cannot be continued.
 type DamageError struct {
@@ -87,10 +105,9 @@ func readTail(dir string) (t chainTail, err error) {
 			found.torn += t.torn
 			return found, nil
 		}
-		// A crash tore this file's first line. Remove it, so that it is created
-		// again.
+		// The file lacks its first line. It will be created again.
 		t.torn += found.torn
-		if err := os.Remove(path); err != nil {
+		if err := setAside(path); err != nil {
 			return chainTail{}, err
 		}
 	}
@@ -116,7 +133,7 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 		return chainTail{}, err
 	}
 	first, _, found := bytes.Cut(header, []byte("\n"))
-	if !found {
+	if !found || header[0] == 0 { // after a truncation, older versions wrote on at their offset
 		return chainTail{torn: size}, nil
 	}
 	t.header, _, _, err = parseLine(first)

@@ -60,7 +60,8 @@ type walker struct {
 }
 
 // Lines iterates over the chain in dir, which a running node may be writing. It
-// stops after an error, which is a *BrokenError or an I/O error.
+// stops after an error, which is a *BrokenError or an I/O error. Only after reporting
+// that a file is missing does it go on, with the next file.
 func Lines(dir string) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		numbers, err := listFileNumbers(dir)
@@ -69,8 +70,17 @@ func Lines(dir string) iter.Seq2[Line, error] {
 			return
 		}
 		w := walker{dir: dir}
+		yieldLine := func(l Line) bool { return yield(l, nil) }
 		for i, n := range numbers {
-			more, err := w.readFile(fileName(n), i == len(numbers)-1, func(l Line) bool { return yield(l, nil) })
+			name, newest := fileName(n), i == len(numbers)-1
+			more, err := w.readFile(name, newest, yieldLine)
+			if errors.Is(err, errMissingFile) {
+				if !yield(Line{}, err) {
+					return
+				}
+				w = walker{dir: dir}
+				more, err = w.readFile(name, newest, yieldLine)
+			}
 			if errors.Is(err, fs.ErrNotExist) && !w.started {
 				continue // a running node has just removed its oldest file
 			}

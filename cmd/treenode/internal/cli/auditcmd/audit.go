@@ -149,7 +149,7 @@ func auditPairs(r *audit.Report) [][]string {
 		pairs = append(pairs, []string{"entries", entries})
 	}
 	for i, g := range r.Gaps {
-		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, received as a snapshot", g[0], g[1])})
+		pairs = append(pairs, []string{render.FirstLabel(i, "not applied", "one by one"), fmt.Sprintf("%d to %d, received as a snapshot, or lost", g[0], g[1])})
 	}
 	if r.Torn > 0 {
 		pairs = append(pairs, []string{"torn", fmt.Sprintf("%d lines were cut off by a crash and written again", r.Torn)})

@@ -8,7 +8,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"github.com/treenode/treenode/client"
@@ -73,17 +75,46 @@ func newAuditShow() *cobra.Command {
 // showRemoteAudit prints the audit log of the first node that keeps one.
 func showRemoteAudit(ctx context.Context, s *session.Session, f client.AuditFilter, last int) error {
 	var records []wire.AuditRecord
+	var notes string
 	err := callAuditNode(ctx, s, func(ctx context.Context) (err error) {
 		records, err = lastRecords(last, func(limit int, after string) ([]wire.AuditRecord, string, error) {
 			page, err := s.AuditPage(ctx, f, limit, after)
 			return page.Records, page.Next, err
 		})
+		if err == nil {
+			notes = missingNotes(ctx, s, f.Since, last, records)
+		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return showRecords(s, records)
+	err = showRecords(s, records)
+	fmt.Fprint(s.Cmd.ErrOrStderr(), notes)
+	return err
+}
+
+// missingNotes says what the audit log lacks of the period that records cover. A filtered search omits gaps, but a
+// history has them, and says where the log begins. So this requests the history of a provider that cannot exist.
+func missingNotes(ctx context.Context, s *session.Session, since time.Time, last int, records []wire.AuditRecord) string {
+	if last > 0 && len(records) >= last {
+		since = records[0].Time
+	}
+	h, err := s.HistoryPage(ctx, "provider:"+uuid.Nil.String(), since, 0, "")
+	if err != nil {
+		return fmt.Sprintf("Note: cannot check the audit log for gaps: %v\n", err)
+	}
+	var b strings.Builder
+	for _, r := range slices.Backward(h.Records) {
+		shown := slices.ContainsFunc(records, func(other wire.AuditRecord) bool { return slices.Equal(other.Gap, r.Gap) })
+		if r.Gap != nil && !shown {
+			render.Linef(&b, "Note: %s.", describeMarker(&r))
+		}
+	}
+	if h.KnownSince.IsZero() || h.KnownSince.After(since) {
+		render.Linef(&b, "%s", beginningNote(&h))
+	}
+	return b.String()
 }
 
 // callAuditNode tries call on each node in turn until it finds one that keeps an audit log.
@@ -126,8 +157,8 @@ func showLocalAudit(s *session.Session, dir string, f client.AuditFilter, last i
 	var failed error
 	for l, err := range audit.Lines(dir) {
 		if err != nil {
-			failed = err
-			break
+			failed = errors.Join(failed, err)
+			continue // later files are still readable if one is missing
 		}
 		if !q.Wants(&l.Record) {
 			continue
@@ -222,7 +253,7 @@ func auditRow(r *wire.AuditRecord) []string {
 // describeMarker describes a record that is not a change, such as a gap.
 func describeMarker(r *wire.AuditRecord) string {
 	if len(r.Gap) == 2 {
-		return fmt.Sprintf("gap: entries %d to %d arrived in a snapshot, and were not recorded", r.Gap[0], r.Gap[1])
+		return fmt.Sprintf("gap: entries %d to %d are not in this node's audit log", r.Gap[0], r.Gap[1])
 	}
 	return r.Kind
 }
