@@ -112,7 +112,7 @@ func missingNotes(ctx context.Context, s *session.Session, since time.Time, last
 		}
 	}
 	if h.KnownSince.IsZero() || h.KnownSince.After(since) {
-		render.Linef(&b, "%s", beginningNote(&h))
+		render.Linef(&b, "%s", beginningNote(&h)+restoreNote(h.Records))
 	}
 	return b.String()
 }
