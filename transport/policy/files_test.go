@@ -188,3 +188,35 @@ func TestFileAndDirectoryAreEachReloaded(t *testing.T) {
 		}
 	}
 }
+
+// A failed write leaves an empty file, which must not bring back the wider default rules.
+func TestEmptiedFileKeepsItsRules(t *testing.T) {
+	for _, name := range []string{"policy.yaml", "policy.d/x"} {
+		dir := t.TempDir()
+		writeFiles(t, dir, map[string]string{"policy.yaml": "\n", "policy.d/x": "\n", "policy.d/unused": "\n"})
+		p, err := Load(Secure, Files{File: filepath.Join(dir, "policy.yaml")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, step := range []struct {
+			content, want string
+			fails         bool
+		}{
+			{ruleForRole("a"), "a", false},
+			{"", "a", true},
+			{"\n", "a", true},
+			{"# no rules\n", "", false},
+		} {
+			path := filepath.Join(dir, name)
+			if err := os.WriteFile(path, []byte(step.content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := p.Look(true); (err != nil) != step.fails || strings.Contains(p.Trouble(), path) != step.fails {
+				t.Errorf("%s with %q: got the error %v, want one that names the file: %t", name, step.content, err, step.fails)
+			}
+			if got := allowedRoles(p); got != step.want {
+				t.Errorf("%s with %q: got the roles %q, want %q", name, step.content, got, step.want)
+			}
+		}
+	}
+}
