@@ -24,6 +24,7 @@ const (
 
 // Comparison is the result of comparing two data directories.
 type Comparison struct {
+	// Same is false, with an empty Part, if the directories have nothing in common to compare.
 	Same bool `json:"same"`
 	// Part is the kind of the first difference, one of the Part constants, and
 	// Index is where it occurs.
@@ -92,6 +93,9 @@ func CompareDirectories(a, b *Directory) (Comparison, error) {
 				c.Sides[i].Entry = &e
 			}
 		}
+	}
+	if c.EntriesTo == 0 && c.StatesTo == 0 {
+		c.Same = false
 	}
 	c.explainHalts(dirs)
 	return *c, nil

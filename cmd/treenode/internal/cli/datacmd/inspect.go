@@ -44,8 +44,8 @@ func NewInspect() *cobra.Command {
 			"entries. If nothing differs although a node halted, suspect its memory.\n\n" +
 			"For encrypted directories, put the keys of both nodes into one file.\n\n" +
 			"Exit codes: 0 intact, or both the same; 1 they differ, or a directory\n" +
-			"contradicts itself; 2 wrong usage, a directory in use, or an unusable $TMPDIR;\n" +
-			"3 corrupt.",
+			"contradicts itself; 2 wrong usage, a directory in use, an unusable $TMPDIR, or\n" +
+			"nothing to compare; 3 corrupt.",
 		Example: "  treenode inspect /var/lib/treenode\n" +
 			"  treenode inspect /var/lib/treenode -o json\n" +
 			"  treenode inspect /var/lib/treenode --entries 100:120\n" +
@@ -213,6 +213,9 @@ func compareDirectories(s *session.Session, a, b *offline.Directory) error {
 	if err := s.Show(c, func(out io.Writer) error { return printComparison(out, c) }); err != nil {
 		return err
 	}
+	if !c.Same && c.Part == "" {
+		return cmdutil.Usagef("the directories have no index in common, so they can't be compared")
+	}
 	if !c.Same {
 		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: errDirectoriesDiffer}
 	}
@@ -229,6 +232,10 @@ func printComparison(out io.Writer, c offline.Comparison) error {
 	}
 	switch c.Part {
 	case "":
+		if !c.Same {
+			b.WriteString("nothing could be compared\n")
+			break
+		}
 		b.WriteString("they do not differ\n")
 		if c.Digest != (cluster.Digest{}) {
 			fmt.Fprintf(&b, "the states at index %d have digest %v\n", c.StatesTo, c.Digest)
