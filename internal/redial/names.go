@@ -61,7 +61,7 @@ func Prepare(ctx context.Context, endpoints ...string) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, e := range endpoints {
-		if host := hostOf(e); host != "" && !prepared.hasLookedUp(host) {
+		if host := HostOf(e); host != "" && !prepared.hasLookedUp(host) {
 			wg.Go(func() { prepared.LookUp(ctx, host) })
 		}
 	}
@@ -73,18 +73,18 @@ func Prepare(ctx context.Context, endpoints ...string) {
 func (d *Dialer) Unresolved(endpoint string) bool {
 	mu.Lock()
 	defer mu.Unlock()
-	r, started := records[key{d.resolver(), hostOf(endpoint)}]
+	r, started := records[key{d.resolver(), HostOf(endpoint)}]
 	return started && r.addrs == nil
 }
 
 // Resolves reports whether the endpoint's host is an address, has a remembered one, or gets one from a new look-up.
 func (d *Dialer) Resolves(ctx context.Context, endpoint string) bool {
-	host := hostOf(endpoint)
+	host := HostOf(endpoint)
 	return d.recordOf(host).addrs != nil || d.LookUp(ctx, host) != nil
 }
 
-// hostOf returns the host of a URL or of host:port, or "" if the endpoint is malformed.
-func hostOf(endpoint string) string {
+// HostOf returns the host of a URL or of host:port, or "" if the endpoint is malformed.
+func HostOf(endpoint string) string {
 	if !strings.Contains(endpoint, "://") {
 		endpoint = "//" + endpoint
 	}

@@ -33,7 +33,7 @@ const askForLogin = "Ask an administrator for a login line, and run \"treenode l
 func LookupAdvice(endpoints ...string) string {
 	for _, e := range endpoints {
 		if new(redial.Dialer).Unresolved(e) && proxyFor(e) == nil {
-			return "DNS has not resolved " + bareEndpoint(e) + ": check the name, and that the name servers in /etc/resolv.conf respond"
+			return "DNS has not resolved " + redial.HostOf(e) + ": check the name, and that the name servers in /etc/resolv.conf respond"
 		}
 	}
 	return ""
