@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/archive"
@@ -62,6 +63,9 @@ func (d *draft) restore() error {
 	inv.AgentToken, err = users.admit(founding.Agent(r.Name, ""), inv.AgentToken)
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
+	}
+	if warning := ClockWarning(r.Archive.View, r.Archive.Time, time.Now()); warning != "" {
+		r.Warn(warning)
 	}
 	view := *r.Archive.View
 	view.Tree = users.state

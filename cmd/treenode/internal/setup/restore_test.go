@@ -5,11 +5,13 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cluster/archive"
@@ -284,5 +286,49 @@ func TestSecondJoinTokenRestartsTheNode(t *testing.T) {
 		if err := in.fitToCluster(t.Context()); err != nil || in.startFilesChanged != want {
 			t.Errorf("the %s token: got %v and a restart: %t, want %t", token, err, in.startFilesChanged, want)
 		}
+	}
+}
+
+func TestClockWarning(t *testing.T) {
+	view := archiveOf(t, newTestCluster(t, freeNode(t, "a")).CA()).View
+	now, atRevision := time.Now(), time.UnixMicro(int64(view.Tree.Revision()))
+	for _, c := range []struct {
+		name       string
+		taken, now time.Time
+		want       bool
+	}{
+		{"an earlier archive", now.Add(-time.Hour), now, false},
+		{"a small skew", now.Add(maxClockSkew), now, false},
+		{"a later archive", now.Add(time.Hour), now, true},
+		{"a revision that the clock has not passed", atRevision, atRevision, true},
+		{"a clock before 1970", time.Unix(-2, 0), time.Unix(-1, 0), true},
+	} {
+		if got := ClockWarning(view, c.taken, c.now); (got != "") != c.want {
+			t.Errorf("%s: got %q, want a warning: %t", c.name, got, c.want)
+		}
+	}
+}
+
+// Both commands warn, because they may run on machines with different clocks.
+func TestInviteAndJoinWarnOfClock(t *testing.T) {
+	t.Parallel()
+	c := newSavedCluster(t, freeNode(t, "a"))
+	backup := archiveOf(t, c.CA())
+	backup.Time = time.Now().Add(time.Hour)
+	var invited, joined strings.Builder
+	inv, err := c.Invite(t.Context(), InviteRequest{Name: "a", Archive: backup, Warn: func(text string) { invited.WriteString(text) }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	in, err := NewInstallation(inv, t.TempDir(), func(format string, args ...any) { fmt.Fprintf(&joined, format, args...) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	in.FilesOnly = true
+	if err := errors.Join(in.Check(t.Context()), in.Install(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if want := "fences may turn back"; !strings.Contains(invited.String(), want) || !strings.Contains(joined.String(), want) {
+		t.Errorf("got %q from invite and %q from join, want %q in both", &invited, &joined, want)
 	}
 }
