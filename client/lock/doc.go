@@ -35,4 +35,5 @@
 //
 // The lock NAME is the provider lock_NAME, which has one unit of the class CUSTOM_LOCK. The holder has
 // a leased claim on that unit, so programs in other languages can take the same lock. Locks are not reentrant.
+// A lock stays until you remove its provider, which fails while the lock is held.
 package lock
