@@ -46,7 +46,8 @@ func (l Login) NewClient(options ...client.Option) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(l.Endpoints, append([]client.Option{client.WithTLS(config), client.WithToken(l.Token)}, options...)...)
+	roots := client.WithRootCAs(func() *x509.CertPool { return config.RootCAs })
+	return client.New(l.Endpoints, append([]client.Option{roots, client.WithToken(l.Token)}, options...)...)
 }
 
 // TLSConfig returns a configuration that trusts the login's CA and no other.
