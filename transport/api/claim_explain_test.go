@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/treenode/treenode/cluster"
@@ -41,5 +42,29 @@ func TestDryRunBeyondALimitSaysIfNothingFits(t *testing.T) {
 		if !strings.Contains(got, "limit_exceeded") || strings.Contains(got, `"explanation"`) != want {
 			t.Errorf("%d CPUs: got %s, want limit_exceeded with an explanation: %v", amount, got, want)
 		}
+	}
+}
+
+// laggingLeaderNode rejects the first attempt of a waiting claim, as a leader does that has not yet applied a provider's creation.
+type laggingLeaderNode struct {
+	*storetest.Node
+	first *sync.Once
+}
+
+func (n laggingLeaderNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (result fsm.Result, waiting *cluster.Waiting, _ error) {
+	waiting = &cluster.Waiting{Ticket: "ticket", Cause: "room"}
+	n.first.Do(func() {
+		result.Refused = &tree.Error{Code: tree.CodeInvalid, Op: -1}
+		waiting = nil
+	})
+	return result, waiting, nil
+}
+
+func TestOutdatedRejectionDoesNotEndWait(t *testing.T) {
+	l := newStoredLab(t)
+	l.reconfigure(laggingLeaderNode{l.node, new(sync.Once)}, Config{})
+	const noRoom = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
+	if got, want := l.want(200, "ann", "POST /v1/claims", noRoom), `"waiting"`; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
