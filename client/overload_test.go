@@ -165,7 +165,7 @@ func TestDepartureIsNeverHeldBack(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		var leaving sync.WaitGroup
-		leaving.Go(func() { c.leaveQueue(ctx, &queuePoll{claim: &FindClaim{Ticket: wire.TicketNew}, attempts: 1}) })
+		leaving.Go(func() { c.leaveQueue(ctx, &queuePoll{claim: &FindClaim{Ticket: wire.TicketNew}, attempts: 1}, nil) })
 		synctest.Wait()
 		if got := node.received.Load(); got != 1 {
 			t.Errorf("got %d departures at once, want 1", got)
