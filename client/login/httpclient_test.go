@@ -68,7 +68,11 @@ func TestConnectWithHTTPClient(t *testing.T) {
 				if h.Transport != test.transport {
 					t.Errorf("the caller's HTTP client has the transport %v, want its own", h.Transport)
 				}
-				if own, ok := h.Transport.(*http.Transport); ok && own != trusting && own.TLSClientConfig != nil && own.TLSClientConfig.RootCAs != nil {
+				own, ok := h.Transport.(*http.Transport)
+				if !ok || own == trusting {
+					return
+				}
+				if own.TLSClientConfig != nil && own.TLSClientConfig.RootCAs != nil {
 					t.Error("the caller's transport has got the CA, want it unchanged")
 				}
 			})
