@@ -1,6 +1,6 @@
-// Command trees changes a provider tree from several goroutines for 15 seconds, and makes some of its
-// transactions fail at their last step. It then checks that the store has all of each committed
-// transaction, and nothing of a rejected one. It touches only a tree of its own, and removes that.
+// Command trees changes racks, hosts, GPUs and their claims from several goroutines for 15 seconds. Some
+// transactions end by removing a claimed GPU, so they must fail. It then checks that the store has all of each
+// committed transaction, and nothing of a rejected one. It touches only a tree of its own, and removes that.
 //
 //	go run ./cmd/treenode dev --faults -- go run ./client/examples/trees
 //
@@ -12,12 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -42,27 +40,27 @@ func main() {
 }
 
 func run(ctx context.Context, c *client.Client, done <-chan struct{}) (err error) {
-	root := "trees-" + uuid.NewString()
-	if _, err := c.CreateProvider(ctx, client.CreateProvider{Name: root}); err != nil {
+	root := "demo-" + uuid.NewString()[:4] // also begins the other names, which must be unique in the whole store
+	ops := []client.Op{{CreateProvider: &client.CreateProvider{Name: root}}}
+	racks := []*rack{{root: root, letter: "a"}, {root: root, letter: "b"}, {root: root, letter: "c"}}
+	for _, r := range racks {
+		ops = append(ops, client.Op{CreateProvider: &client.CreateProvider{Name: r.name(), Parent: root}})
+	}
+	if _, err := c.Txn(ctx, client.Txn{Ops: ops}); err != nil {
 		return err
 	}
-	defer func() {
-		_, removeErr := c.RemoveSubtree(ctx, root)
-		err = errors.Join(err, removeErr)
-	}()
+	defer func() { err = errors.Join(err, remove(ctx, c, root)) }()
 
-	workers := make([]worker, 4)
-	errs := make([]error, len(workers))
+	errs := make([]error, len(racks))
 	var wg sync.WaitGroup
-	for i := range workers {
-		workers[i] = worker{id: i, root: root, want: map[string]int64{}}
+	for i, r := range racks {
 		wg.Go(func() {
 			for errs[i] == nil {
 				select {
 				case <-done:
 					return
 				case <-time.After(50 * time.Millisecond):
-					errs[i] = workers[i].change(ctx, c)
+					errs[i] = r.change(ctx, c)
 				}
 			}
 		})
@@ -71,88 +69,163 @@ func run(ctx context.Context, c *client.Client, done <-chan struct{}) (err error
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-
-	want := map[string]int64{root: 0}
-	var committed, rejected int
-	for _, w := range workers {
-		maps.Copy(want, w.want)
-		committed += w.committed
-		rejected += w.rejected
-	}
-	fmt.Printf("%d transactions committed, %d rejected at their last step\n", committed, rejected)
-	return check(ctx, c, root, want)
+	return check(ctx, c, root, racks)
 }
 
-// A worker changes its own subtrees of the root. A provider's name is its path from the root.
-type worker struct {
-	id                  int
-	root                string
-	want                map[string]int64 // the disk size of each provider that must exist
-	committed, rejected int
+// A rack records what its subtree must contain. Only one goroutine changes it.
+// No host name or claim is used twice, so a later change cannot hide one that was lost or half done.
+type rack struct {
+	root, letter                  string
+	hosts                         [2]host
+	lastHost, committed, rejected int
 }
+
+type host struct {
+	providers []client.PopulateProvider // the host, then its GPUs; nil if the rack has no host here
+	claims    [2]client.ConsumerClaim   // one for each GPU; empty if the GPU is free
+}
+
+func (r *rack) name() string { return r.root + "-rack-" + r.letter }
 
 // change sends one random transaction, and records its outcome.
 //
 //nolint:gosec // the random numbers are not secret
-func (w *worker) change(ctx context.Context, c *client.Client) error {
-	names := append(slices.Collect(maps.Keys(w.want)), w.root)
-	name := names[rand.N(len(names))]
-	size := 1 + rand.Int64N(1000)
-	next := maps.Clone(w.want)
+func (r *rack) change(ctx context.Context, c *client.Client) error {
+	next := r.hosts // a copy, which counts only if the transaction commits
+	h := &next[rand.N(len(next))]
+	gpu := rand.N(len(h.claims))
 
-	var ops []client.Op
-	switch n := rand.N(10); {
-	case n < 6 || name == w.root: // add a child with an inventory
-		child := fmt.Sprintf("%s/%d.%d", name, w.id, w.committed+w.rejected)
-		ops = []client.Op{{CreateProvider: &client.CreateProvider{Name: child, Parent: name}}, setDisk(child, size)}
-		next[child] = size
-	case n < 9: // change an inventory
-		ops = []client.Op{setDisk(name, size)}
-		next[name] = size
-	default: // remove a subtree
-		ops = []client.Op{{RemoveProvider: &client.RemoveProvider{Provider: name, Subtree: true}}}
-		maps.DeleteFunc(next, func(other string, _ int64) bool { return strings.HasPrefix(other+"/", name+"/") })
-	}
-	mustFail := rand.N(4) == 0
-	if mustFail {
-		ops = append(ops, client.Op{CreateProvider: &client.CreateProvider{Name: w.root}}) // the name is taken
+	var op client.Op
+	switch n := rand.N(20); {
+	case h.providers == nil: // add a host with its GPUs
+		r.lastHost++
+		name := fmt.Sprint(r.root, "-host-", r.letter, r.lastHost)
+		h.providers = []client.PopulateProvider{{Name: name, Parent: r.name(), Inventories: hostInventories(256)}}
+		for i := range h.claims {
+			one := map[string]client.Inventory{"PGPU": {Total: 1}}
+			h.providers = append(h.providers, client.PopulateProvider{Name: fmt.Sprint(name, "-gpu-", i), Parent: name, Inventories: one})
+		}
+		op.Populate = &client.Populate{Providers: h.providers}
+	case n == 0 && h.claims[0].UUID == "" && h.claims[1].UUID == "": // remove an idle host
+		op.RemoveProvider = &client.RemoveProvider{Provider: h.providers[0].Name, Subtree: true}
+		*h = host{}
+	case n == 1: // change a host's memory
+		h.providers = slices.Clone(h.providers)
+		h.providers[0].Inventories = hostInventories(256 + rand.Int64N(256))
+		op.SetInventories = &client.ChangeInventories{Provider: h.providers[0].Name, Inventories: h.providers[0].Inventories}
+	case h.claims[gpu].UUID != "": // release a GPU
+		op.Release = &client.Release{Consumers: []string{h.claims[gpu].UUID}}
+		h.claims[gpu] = client.ConsumerClaim{}
+	default: // claim a GPU, with some of its host's CPUs and memory
+		h.claims[gpu] = client.ConsumerClaim{
+			UUID: uuid.NewString(), Project: "demo", User: []string{"ann", "bob", "eva"}[rand.N(3)],
+			Details: &client.ConsumerDetails{Command: []string{"train", "evaluate", "notebook"}[rand.N(3)]},
+			Allocations: []client.Allocation{
+				{Provider: h.providers[0].Name, Resources: map[string]int64{"VCPU": 8 << rand.N(3), "MEMORY_MB": 32768 << rand.N(3)}},
+				{Provider: h.providers[1+gpu].Name, Resources: map[string]int64{"PGPU": 1}},
+			},
+		}
+		op.Claim = &client.Claim{Consumers: []client.ConsumerClaim{h.claims[gpu]}}
 	}
 
+	ops := []client.Op{op}
+	other := next[rand.N(len(next))]
+	mustFail := other.claims[0].UUID != "" && rand.N(2) == 0
+	if mustFail { // end by removing a claimed GPU
+		ops = append(ops, client.Op{RemoveProvider: &client.RemoveProvider{Provider: other.providers[1].Name}})
+	}
 	switch _, err := c.Txn(ctx, client.Txn{Ops: ops}); {
 	case mustFail && err == nil:
-		return errors.New("a transaction with a duplicate name was committed")
-	case mustFail && errors.Is(err, client.ErrExists):
-		w.rejected++
+		return errors.New("a transaction that removes a claimed GPU was committed")
+	case mustFail && errors.Is(err, client.ErrInUse):
+		r.rejected++
 	case err != nil:
 		return err
 	default:
-		w.committed++
-		w.want = next
+		r.committed++
+		r.hosts = next
 	}
 	return nil
 }
 
-func setDisk(provider string, size int64) client.Op {
-	disk := map[string]client.Inventory{"DISK_GB": {Total: size}}
-	return client.Op{SetInventories: &client.ChangeInventories{Provider: provider, Inventories: disk}}
+func hostInventories(memoryGB int64) map[string]client.Inventory {
+	return map[string]client.Inventory{"VCPU": {Total: 64}, "MEMORY_MB": {Total: memoryGB * 1024}}
 }
 
-// check returns an error unless the tree has exactly the wanted providers and disk sizes.
-func check(ctx context.Context, c *client.Client, root string, want map[string]int64) error {
+// check returns an error unless the tree has exactly the providers, inventories and claims that the racks have recorded.
+func check(ctx context.Context, c *client.Client, root string, racks []*rack) error {
+	// Each recorded fact counts 1, and each fact in the store -1.
+	balance := map[string]int{}
+	count := func(n int, format string, args ...any) { balance[fmt.Sprintf(format, args...)] += n }
+	const isBelow, has, holds = "%s is below %q", "%s has %s=%d", "claim %s holds %s: %v"
+
+	count(1, isBelow, root, "")
+	var committed, rejected int
+	for _, r := range racks {
+		committed += r.committed
+		rejected += r.rejected
+		count(1, isBelow, r.name(), root)
+		for _, h := range r.hosts {
+			for _, p := range h.providers {
+				count(1, isBelow, p.Name, p.Parent)
+				for class, inventory := range p.Inventories {
+					count(1, has, p.Name, class, inventory.Total)
+				}
+			}
+			for _, claim := range h.claims {
+				for _, a := range claim.Allocations {
+					count(1, holds, claim.UUID, a.Provider, a.Resources)
+				}
+			}
+		}
+	}
+	fmt.Printf("%d transactions committed, %d rejected because their last step removed a claimed GPU\n", committed, rejected)
+
 	tree, err := c.Tree(ctx, root)
 	if err != nil {
 		return err
 	}
-	for _, p := range tree.Providers {
-		if size, ok := want[p.Name]; !ok {
-			return fmt.Errorf("%s exists, but should not", p.Name)
-		} else if got := p.Inventories["DISK_GB"].Total; got != size {
-			return fmt.Errorf("%s has %d GB, want %d", p.Name, got, size)
+	names := map[string]string{}       // by UUID
+	for _, p := range tree.Providers { // parents come first
+		names[p.UUID] = p.Name
+		count(-1, isBelow, p.Name, names[p.Parent])
+		for class, inventory := range p.Inventories {
+			count(-1, has, p.Name, class, inventory.Total)
 		}
 	}
-	if len(tree.Providers) != len(want) {
-		return fmt.Errorf("the tree has %d providers, want %d", len(tree.Providers), len(want))
+	var claims int
+	for claim, err := range c.ConsumersOf(ctx, client.ConsumerFilter{Below: root}) {
+		if err != nil {
+			return err
+		}
+		claims++
+		for _, a := range claim.Allocations {
+			count(-1, holds, claim.UUID, names[a.Provider], a.Resources)
+		}
 	}
-	fmt.Printf("the store has exactly the %d expected providers: no change is lost or half done\n", len(want))
-	return nil
+	for fact, n := range balance {
+		if n > 0 {
+			err = errors.Join(err, fmt.Errorf("missing in the store: %s", fact))
+		} else if n < 0 {
+			err = errors.Join(err, fmt.Errorf("unexpected in the store: %s", fact))
+		}
+	}
+	if err == nil {
+		fmt.Printf("the store has exactly the expected %d providers and %d claims: no change is lost or half done\n", len(names), claims)
+	}
+	return err
+}
+
+// remove releases the claims on the tree, and removes it.
+func remove(ctx context.Context, c *client.Client, root string) error {
+	for claim, err := range c.ConsumersOf(ctx, client.ConsumerFilter{Below: root, Project: "demo"}) {
+		if err == nil {
+			_, err = c.Release(ctx, claim.UUID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err := c.RemoveSubtree(ctx, root)
+	return err
 }
