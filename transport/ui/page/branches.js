@@ -33,9 +33,15 @@ async function readSubtree(top, signal) {
   const { providers, index } = await ask('providers', { query: { below: top.name, limit: maxListed }, signal });
   const claimed = providers.some((p) => Object.values(p.inventories).some((i) => i.used));
   const held = claimed && await readConsumers('consumers', top.name, signal);
-  const claims = (held?.consumers || []).flatMap((c) => c.allocations.map((a) => ({ ...c, consumer: c.uuid, provider: a.provider })));
+  const claims = (held?.consumers || []).flatMap((c) => c.allocations.map((a) => ({ ...c, consumer: c.uuid, provider: a.provider, resources: a.resources })));
   // A partial list would give wrong counts of holders.
-  const holders = Map.groupBy(held?.next ? [] : claims, (c) => c.provider);
+  const complete = held && !held.next;
+  const holders = Map.groupBy(complete ? claims : [], (c) => c.provider);
+  // The claims were read later than the providers. Summing them keeps a row's bars consistent with its holders.
+  const usageOf = (p) => Object.fromEntries(Object.entries(p.inventories).map(([cls, { used, capacity }]) => {
+    const amounts = (holders.get(p.uuid) || []).map((c) => c.resources[cls] || 0);
+    return [cls, { used: complete ? sum(amounts) : used, capacity }];
+  }));
   const byParent = Map.groupBy(providers, (p) => p.parent);
   const childrenOf = (uuid) => (byParent.get(uuid) || []).map((p) => {
     const children = childrenOf(p.uuid);
@@ -43,7 +49,7 @@ async function readSubtree(top, signal) {
       name: p.name, generation: p.generation, holders: holders.get(p.uuid), children,
       size: 1 + sum(children.map((c) => c.size)),
       out: (p.out_of_service ? 1 : 0) + sum(children.map((c) => c.out)),
-      usage: sumUsage([p.inventories, ...children.map((c) => c.usage)]),
+      usage: sumUsage([usageOf(p), ...children.map((c) => c.usage)]),
     };
   });
   top.children = childrenOf(providers.find((p) => p.name === top.name)?.uuid);
