@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"syscall"
 	"testing"
 
@@ -35,6 +36,46 @@ func TestHeaderOfRoleUser(t *testing.T) {
 	b.sees("eva", "Sign out")
 	b.becomes(tabs, "Status,Jobs,Usage,Trees,Capacity,Find,Projects,Changes")
 	b.becomes(`String(document.getElementById('health').hidden)`, "true")
+}
+
+// The role member may not see Status, so it starts on Jobs.
+func TestMemberStartsOnAllowedView(t *testing.T) {
+	l := newLab(t)
+	l.populate(provider("gpu-1", "", "PGPU", 8))
+	l.send("POST", "txn", object{"ops": record{"53999fda", "maximiliane.mustermann", "first-job", "make"}.start()})
+	b := l.visit(l.member, "")
+	b.sees("first-job")
+	b.becomes(`location.hash`, "#/jobs")
+	b.becomes(tabs, "Jobs")
+	b.screenshot("member")
+	b.run(`location.hash = '#/status'`)
+	b.sees("the policy does not allow")
+	b.do(chromedp.Click(chromedp.CSS(`.brand`)))
+	b.sees("first-job")
+}
+
+func TestHeaderHasOneRow(t *testing.T) {
+	l := newLab(t)
+	b := l.visit(l.admin, "#/trees")
+	b.sees("root", "1 of 1 node, leader")
+	const layout = `{
+		const box = (selector) => document.querySelector(selector).getBoundingClientRect();
+		const brand = box('.brand'), search = box('#go-name'), signOut = box('#sign-out');
+		const parts = [...document.querySelectorAll('header nav a, #health, #sign-out, #go-name')];
+		if (parts.some((e) => e.getBoundingClientRect().top >= brand.bottom)) 'two rows';
+		else if (search.right > innerWidth || search.left < signOut.right || search.width < 90) 'no room for the search box';
+		else 'one row';
+	}`
+	for _, user := range []string{"root", "maximiliane.mustermann@example.org"} {
+		for _, width := range []int64{1024, 1280, 1920} {
+			b.do(chromedp.EmulateViewport(width, 300))
+			b.run(fmt.Sprintf(`document.getElementById('user').textContent = %q`, user))
+			b.screenshot(fmt.Sprint("header-", len(user), "-", width))
+			if got, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](layout)); err != nil || got != "one row" {
+				t.Errorf("%s at %d pixels: got %q and the error %v, want one row", user, width, got, err)
+			}
+		}
+	}
 }
 
 // When a token ends and somebody else signs in, the page drops what the former user has read.

@@ -23,8 +23,10 @@ type object = map[string]any
 
 // lab is a node with tokens, which a test fills through the API.
 type lab struct {
-	t                *testing.T
-	url, admin, user string
+	t   *testing.T
+	url string
+	// admin, user and member are tokens with these roles.
+	admin, user, member string
 	// stop ends the node, and start starts it again with its data.
 	start, stop func()
 }
@@ -34,8 +36,9 @@ func newLab(t *testing.T, flags ...string) lab {
 	sh, tokens, address := shell{binary: program(t)}, filepath.Join(t.TempDir(), "tokens.yaml"), freeAddress(t)
 	l := lab{
 		t: t, url: "http://" + address,
-		admin: sh.run(t, "token", "new", "--user", "root", "--project", "lab", "--roles", "admin", "--file", tokens),
-		user:  sh.run(t, "token", "new", "--user", "eva", "--project", "lab", "--roles", "user", "--file", tokens),
+		admin:  sh.run(t, "token", "new", "--user", "root", "--project", "lab", "--roles", "admin", "--file", tokens),
+		user:   sh.run(t, "token", "new", "--user", "eva", "--project", "lab", "--roles", "user", "--file", tokens),
+		member: sh.run(t, "token", "new", "--user", "maximiliane.mustermann", "--project", "lab", "--roles", "member", "--file", tokens),
 	}
 	args := []string{
 		"serve", "--data-dir", t.TempDir(), "--listen", address, "--peer-listen", freeAddress(t),
@@ -100,6 +103,16 @@ var jobs = [4][]job{
 	{{0, 2, "ann", "vllm", 27 * time.Hour, 45 * time.Hour}, {2, 1, "li", "jupyter-lab", 40 * time.Minute, 200 * time.Minute}, {4, 4, "omar", "torchrun sft.py", 9 * time.Hour, 3 * time.Hour}},
 	{{0, 1, "li", "python eval.py", 6 * time.Minute, 54 * time.Minute}, {1, 2, "eva", "python sweep.py", 3 * time.Hour, 9 * time.Hour}},
 	{{0, 6, "ann", "python pretrain.py", 50 * time.Hour, 22 * time.Hour}},
+}
+
+// addVocabulary creates the traits and the pool of licences that addHost needs.
+func (l lab) addVocabulary() {
+	l.t.Helper()
+	ops := []object{{"create_resource_class": object{"name": "CUSTOM_MATLAB"}}}
+	for _, trait := range []string{"MODEL_NVIDIA_H100", "MODEL_NVIDIA_A100", "MEMORY_80GB", "MEMORY_40GB"} {
+		ops = append(ops, object{"create_trait": object{"name": "CUSTOM_GPU_" + trait}})
+	}
+	l.send("POST", "txn", object{"ops": append(ops, object{"populate": object{"providers": []object{{"name": "licences", "inventories": object{"CUSTOM_MATLAB": object{"total": 10}}}}}})})
 }
 
 // addHost publishes a host with eight GPUs, its jobs and their load.
@@ -184,11 +197,7 @@ func (b tab) chartShows(days, users string) {
 // A person with the role user signs in, and sees who has what as the lab grows.
 func TestStatusAsUser(t *testing.T) {
 	l := newLab(t)
-	ops := []object{{"create_resource_class": object{"name": "CUSTOM_MATLAB"}}}
-	for _, trait := range []string{"MODEL_NVIDIA_H100", "MODEL_NVIDIA_A100", "MEMORY_80GB", "MEMORY_40GB"} {
-		ops = append(ops, object{"create_trait": object{"name": "CUSTOM_GPU_" + trait}})
-	}
-	l.send("POST", "txn", object{"ops": append(ops, object{"populate": object{"providers": []object{{"name": "licences", "inventories": object{"CUSTOM_MATLAB": object{"total": 10}}}}}})})
+	l.addVocabulary()
 	l.addHost(0)
 	l.wait("7d87bfb5", "ida", "python pretrain.py")
 

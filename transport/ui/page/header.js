@@ -19,6 +19,16 @@ export let otherMembers = [];
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
 
+let onTabsKnown = () => {};
+/** @type {Promise<void>} */
+const tabsKnown = new Promise((resolve) => { onTabsKnown = resolve; });
+
+/** firstTab returns the address of the first view that the user may open, if there is one. */
+export async function firstTab() {
+  await tabsKnown;
+  return document.querySelector('header nav a:not([hidden])')?.getAttribute('href');
+}
+
 /** runHeader keeps the header up to date for as long as the page is open. */
 export function runHeader() {
   let token = '', user = '', identity = '', checkAt = 0;
@@ -83,6 +93,7 @@ async function showTabs(caller, signal) {
   for (const tab of document.querySelectorAll('[data-needs]')) {
     tab.toggleAttribute('hidden', forbidden.has(tab.getAttribute('data-needs')));
   }
+  onTabsKnown();
   return !forbidden.has('cluster');
 }
 
