@@ -53,6 +53,13 @@ func open(t *testing.T, expected ...string) tab {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
 			complaint = e.ExceptionDetails.Text
+			if thrown := e.ExceptionDetails.Exception; thrown != nil {
+				complaint += " " + thrown.Description
+			}
+		case *runtime.EventConsoleAPICalled: // the page logs the errors that it catches in a view
+			if e.Type == "error" && len(e.Args) > 0 {
+				complaint = "console.error: " + e.Args[0].Description
+			}
 		case *log.EventEntryAdded:
 			if e.Entry.Level == log.EntryLevelError {
 				complaint = e.Entry.Text + " " + e.Entry.URL
