@@ -77,7 +77,7 @@ func diskFull(ctx context.Context, r *run, record recordFunc) error {
 		return err
 	}
 	record(false, "disk of %s full", who)
-	if err := r.fleet.Fill(node); err != nil {
+	if err := r.fleet.Fill(node, 0); err != nil {
 		return err
 	}
 	r.markInjected()

@@ -21,18 +21,18 @@ func (d plainDisk) can() error {
 func (d plainDisk) dir(node int) string {
 	return filepath.Join(d.base, fmt.Sprintf("n%d", node+1), "data")
 }
-func (d plainDisk) powerCut(int) error { return d.can() }
-func (d plainDisk) remount(int) error  { return nil }
-func (d plainDisk) fill(int) error     { return d.can() }
-func (d plainDisk) free(int) error     { return d.can() }
-func (d plainDisk) hang(int) error     { return d.can() }
-func (d plainDisk) unhang(int) error   { return nil }
-func (d plainDisk) readOnly(int) error { return d.can() }
-func (d plainDisk) repair(int) error   { return d.can() }
-func (d plainDisk) close() error       { return nil }
+func (d plainDisk) powerCut(int) error    { return d.can() }
+func (d plainDisk) remount(int) error     { return nil }
+func (d plainDisk) fill(int, int64) error { return d.can() }
+func (d plainDisk) free(int) error        { return d.can() }
+func (d plainDisk) hang(int) error        { return d.can() }
+func (d plainDisk) unhang(int) error      { return nil }
+func (d plainDisk) readOnly(int) error    { return d.can() }
+func (d plainDisk) repair(int) error      { return d.can() }
+func (d plainDisk) close() error          { return nil }
 
-// diskBytes is the size of a node's file system. It is sparse.
-const diskBytes = 768 << 20
+// DiskBytes is the size of the image that holds a node's file system. It is sparse.
+const DiskBytes = 768 << 20
 
 // loopDisks gives each node a loop-mounted ext4 image.
 type loopDisks struct {
@@ -80,7 +80,7 @@ func (l *loopDisks) create(node int) error {
 	if err := os.WriteFile(l.image(node), nil, 0o600); err != nil {
 		return err
 	}
-	if err := os.Truncate(l.image(node), diskBytes); err != nil {
+	if err := os.Truncate(l.image(node), DiskBytes); err != nil {
 		return err
 	}
 	if err := run("", "mkfs.ext4", "-q", "-F", "-m", "0", l.image(node)); err != nil {

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-func (l *loopDisks) fill(node int) error {
+func (l *loopDisks) fill(node int, leaveBytes int64) error {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(l.mount(node), &s); err != nil {
 		return err
@@ -15,8 +15,8 @@ func (l *loopDisks) fill(node int) error {
 	if err != nil {
 		return err
 	}
-	// Take all free space, and less if the node allocates some meanwhile.
-	size := int64(s.Bavail) * s.Bsize //nolint:gosec // far below 2^63
+	// Take the free space, and less if the node allocates some meanwhile.
+	size := int64(s.Bavail)*s.Bsize - leaveBytes //nolint:gosec // far below 2^63
 	for size > 0 {
 		err = syscall.Fallocate(int(f.Fd()), 0, 0, size)
 		if !errors.Is(err, syscall.ENOSPC) {

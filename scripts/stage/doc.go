@@ -1,5 +1,5 @@
 // Package stage runs a cluster of real treenode processes and injects faults into it. Each node gets
-// its own network namespace if possible, and its own file system on request. The other scripts use it
+// its own network namespace if possible, and its own file system and memory limit on request. The other scripts use it
 // to build the binary, also from an earlier commit (build.go), to start, stop and kill nodes (Fleet),
 // and to query their status (Cluster).
 //
@@ -8,7 +8,7 @@
 // and wire_schedule.go the timing.
 //
 // Guarantees: a fault that the environment does not support returns an *UnsupportedError with the
-// reason; nothing is skipped silently. Close stops every process and removes every namespace, mount and
+// reason; nothing is skipped silently. Close stops every process and removes every namespace, cgroup, mount and
 // loop device that the fleet created. Sweep removes the namespaces that a killed driver (the process
 // that uses this package) left behind.
 package stage

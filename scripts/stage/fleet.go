@@ -19,6 +19,8 @@ const (
 	Disk Ability = "disk"
 	// Trace is needed for the Fleet methods FailSyncs, DelaySyncs and Sync.
 	Trace Ability = "trace"
+	// Memory is needed for Config.MemoryBytes.
+	Memory Ability = "memory"
 )
 
 // UnsupportedError reports that a fleet cannot inject a class of faults.
@@ -65,7 +67,8 @@ type Fleet interface {
 	Exited(node int) <-chan struct{}
 	// PID returns the node's process ID, or 0 if it is not running.
 	PID(node int) int
-	// LogTail returns the end of the node's log.
+	// Log returns what the node has logged in all its starts, and LogTail the end of that.
+	Log(node int) (string, error)
 	LogTail(node int) string
 	// Kill sends SIGKILL to nodes and waits for them to exit.
 	Kill(nodes ...int) error
@@ -99,8 +102,8 @@ type Fleet interface {
 
 	// PowerCut kills nodes and discards their unsynced writes.
 	PowerCut(nodes ...int) error
-	// Fill uses up the space on the node's disk, and Free releases it.
-	Fill(node int) error
+	// Fill uses up the space on the node's disk except for leaveBytes, and Free releases it.
+	Fill(node int, leaveBytes int64) error
 	Free(node int) error
 	// Hang blocks writes to the node's disk until Unhang. Do not kill the node meanwhile: it cannot
 	// exit.

@@ -30,10 +30,14 @@ type Config struct {
 	Loopback bool
 	// Disks gives every node a file system of its own.
 	Disks bool
+	// MemoryBytes limits each node's memory with a cgroup of its own; 0 means no limit. It needs root.
+	MemoryBytes int64
 	// Delay is added to every packet between nodes, except while Shape is in effect. It needs Wires.
 	Delay time.Duration
 	// Args are extra flags for every node.
 	Args []string
+	// ArgsOf returns further flags for one node, given its data directory. Optional.
+	ArgsOf func(node int, dataDir string) []string
 	// Client holds extra options, such as a token, for the client that StartCluster creates.
 	Client []client.Option
 }
@@ -66,7 +70,7 @@ type disks interface {
 	powerCut(node int) error
 	// remount makes a stopped node's disk usable after a power cut.
 	remount(node int) error
-	fill(node int) error
+	fill(node int, leaveBytes int64) error
 	free(node int) error
 	hang(node int) error
 	unhang(node int) error
@@ -84,6 +88,7 @@ type Processes struct {
 	config Config
 	net    network
 	disks  disks
+	memory memoryGroups
 	nodes  []*local.Node
 
 	drops      map[int][]string // see network.rules
@@ -122,6 +127,11 @@ func openProcesses(c Config) (*Processes, error) {
 		return nil, errors.Join(err, p.net.close())
 	}
 	p.configureNodes()
+	if c.MemoryBytes > 0 {
+		if err := p.memory.create(len(p.nodes), c.MemoryBytes); err != nil {
+			return nil, errors.Join(err, p.Close())
+		}
+	}
 	if err := p.Shape(Wire{Delay: c.Delay}); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -139,8 +149,11 @@ func (p *Processes) configureNodes() {
 		n := &local.Node{
 			ID: p.Name(i), API: api, Peer: peer, Dir: p.disks.dir(i), Join: join, Binary: p.config.Program,
 			Args:    append([]string{"--insecure-listen"}, p.config.Args...),
-			Wrap:    func(args []string) []string { return p.net.wrap(i, args) },
+			Wrap:    func(args []string) []string { return p.memory.wrap(i, p.net.wrap(i, args)) },
 			LogFile: filepath.Join(p.config.Dir, p.Name(i)+".log"),
+		}
+		if p.config.ArgsOf != nil {
+			n.Args = append(n.Args, p.config.ArgsOf(i, n.Dir)...)
 		}
 		if i < p.config.Nodes {
 			n.Expect = p.config.Nodes
@@ -231,6 +244,12 @@ func (p *Processes) Running(node int) bool { return p.nodes[node].Running() }
 
 // Exited implements Fleet.
 func (p *Processes) Exited(node int) <-chan struct{} { return p.nodes[node].Exited() }
+
+// Log implements Fleet.
+func (p *Processes) Log(node int) (string, error) {
+	b, err := os.ReadFile(p.nodes[node].LogPath())
+	return string(b), err
+}
 
 // LogTail implements Fleet.
 func (p *Processes) LogTail(node int) string {
@@ -327,7 +346,7 @@ func (p *Processes) PowerCut(nodes ...int) error {
 }
 
 // Fill implements Fleet.
-func (p *Processes) Fill(node int) error { return p.disks.fill(node) }
+func (p *Processes) Fill(node int, leaveBytes int64) error { return p.disks.fill(node, leaveBytes) }
 
 // Free implements Fleet.
 func (p *Processes) Free(node int) error { return p.disks.free(node) }
@@ -392,5 +411,5 @@ func (p *Processes) Close() error {
 			running = append(running, i)
 		}
 	}
-	return errors.Join(failed, p.Kill(running...), p.disks.close(), p.net.close())
+	return errors.Join(failed, p.Kill(running...), p.memory.close(), p.disks.close(), p.net.close())
 }

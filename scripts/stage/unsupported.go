@@ -9,4 +9,4 @@ import (
 
 func openTUN(string) (*os.File, error) { return nil, errors.ErrUnsupported }
 
-func (*loopDisks) fill(int) error { return errors.ErrUnsupported }
+func (*loopDisks) fill(int, int64) error { return errors.ErrUnsupported }
