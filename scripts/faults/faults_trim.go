@@ -65,7 +65,6 @@ func (r *run) cutPowerAtDeletion(ctx context.Context, record recordFunc, shortDi
 	if err != nil {
 		return err
 	}
-	b := record(true, "%s partitioned, %s deletes entries", r.fleet.Name(lagging), who)
 	if err := r.partition([]int{lagging}, others(members, []int{lagging})); err != nil {
 		return err
 	}
@@ -78,10 +77,10 @@ func (r *run) cutPowerAtDeletion(ctx context.Context, record recordFunc, shortDi
 			return err
 		}
 	}
-	r.markInjected()
 	if err := r.awaitDeletion(ctx, node, message, lagging); err != nil {
 		return err
 	}
+	b := record(true, "power cut as %s deletes what %s lacks", who, r.fleet.Name(lagging))
 	if err := errors.Join(r.fleet.PowerCut(node), r.fleet.Join()); err != nil {
 		return err
 	}
@@ -91,6 +90,7 @@ func (r *run) cutPowerAtDeletion(ctx context.Context, record recordFunc, shortDi
 	if err := r.fleet.PowerCut(others(members, []int{node})...); err != nil {
 		return err
 	}
+	r.markInjected()
 	if err := r.start(members...); err != nil {
 		return err
 	}

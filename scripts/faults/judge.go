@@ -80,6 +80,11 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	var err error
+	p.Deletions, err = r.countDeletions()
+	if err != nil {
+		return nil, err
+	}
 	h := &check.History{Initial: r.initial, Ops: r.rec.Ops()}
 	p.History = check.Check(h, r.checkTimeout)
 	for _, o := range h.Ops {

@@ -37,6 +37,8 @@ type report struct {
 	// provider and were rejected for their project's limit.
 	Served  int `json:"served"`
 	Limited int `json:"limited"`
+	// Deletions counts what the nodes have logged.
+	Deletions deletions `json:"deletions"`
 	// Internal lists the internal errors that nodes returned.
 	Internal []string `json:"internal,omitempty"`
 	// Unread lists injected corruption that no node noticed because none read it again.
@@ -175,6 +177,9 @@ func (p *report) text(to io.Writer) error {
 	fmt.Fprintf(out, "  %d watchers received %d changes, and had to list again %d times\n", watchersPerRun, p.Reported, p.ListedAgain)
 	if p.Served+p.Limited > 0 {
 		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)
+	}
+	if p.Deletions != (deletions{}) {
+		fmt.Fprintf(out, "  %s\n", p.Deletions.text())
 	}
 	for _, b := range p.Bands {
 		fmt.Fprintf(out, "  %6.2fs %-18s %-40s %5.2fs long, no write for %5.2fs, recovered %5.2fs after\n", float64(b.Begin)/1e9, b.Fault, b.What,

@@ -18,6 +18,7 @@ type fault struct {
 	partitions     bool     // also needs stage.Network
 	spare          int      // nodes needed in addition to the initial members
 	args           []string // extra flags for the nodes
+	env            []string // extra environment variables for the nodes
 	fillsLog       bool     // a client fills the log
 	slowsFlushes   bool     // delays each flush
 	clientFactor   int      // multiplies the clients, for faults that slow each one down
@@ -37,7 +38,7 @@ type fault struct {
 
 // faults returns all faults in the order of -list.
 func faults() []fault {
-	plain := slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), degradedFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), lateFaults(), versionFaults())
+	plain := slices.Concat(processFaults(), networkFaults(), wireFaults(), memberFaults(), diskFaults(), trimFaults(), degradedFaults(), corruptionFaults(), oldFaults(), scenarioFaults(), failpointFaults(), clockFaults(), holderFaults(), lateFaults(), versionFaults())
 	return append(plain, distantFaults(plain)...)
 }
 
@@ -187,6 +188,9 @@ func (r *run) start(nodes ...int) error {
 	for _, n := range nodes {
 		program, env := r.programOf(n)
 		env = append(env, r.segmentEnvironment()...)
+		for _, name := range r.Faults {
+			env = append(env, faultNamed(name).env...)
+		}
 		if err := r.fleet.StartWith(n, program, env...); err != nil {
 			return err
 		}

@@ -15,6 +15,8 @@ type statistics struct {
 	Faults []*faultStatistics `json:"faults"` // by name
 	// Deposed counts the reads while the leader was paused or cut off.
 	Deposed deposedReads `json:"deposed"`
+	// Deletions is the sum over all runs.
+	Deletions deletions `json:"deletions"`
 	// Others are the runs that did not pass.
 	Others []otherRun `json:"not_passed,omitempty"`
 	// Broken lists the percentile bounds that were violated.
@@ -88,6 +90,7 @@ func statisticsOf(runs []*report, of func(fault string) bounds) *statistics {
 	s := &statistics{writeGaps: map[string][]recovery{}, catchUps: map[string][]recovery{}}
 	for _, p := range runs {
 		s.add(p, of)
+		s.Deletions.add(p.Deletions)
 	}
 	for _, f := range s.Faults {
 		f.WriteGap, f.Recovered = distributionOf(s.writeGaps[f.Fault]), distributionOf(s.catchUps[f.Fault])

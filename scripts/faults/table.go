@@ -57,6 +57,9 @@ func (s *statistics) notes() []string {
 		notes = append(notes, fmt.Sprintf("the leader paused or cut off %d times: %d linearizable reads answered by nodes that were not the newest leader, %d of them by the former one; %d stale",
 			d.Faults, d.Others, d.Former, d.Stale))
 	}
+	if s.Deletions != (deletions{}) {
+		notes = append(notes, s.Deletions.text())
+	}
 	for _, o := range s.Others {
 		notes = append(notes, fmt.Sprintf("%s: seed %d, %d nodes, %s: %s", o.Outcome, o.Seed, o.Nodes, o.Fault, o.Why))
 	}
