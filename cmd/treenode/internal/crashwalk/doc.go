@@ -15,6 +15,9 @@
 // After each run, the node must start, have every acknowledged write, accept another one, and leave
 // a directory without damage. Each run is a subtest, which -run can select.
 //
+// The sequences "large" and "short disk" begin when a node deletes entries that Raft's compaction has
+// left. After those, the older snapshot and the log must have every acknowledged write too.
+//
 // # Known limits
 //
 // A run has one fault. Reads never fail, and writes are never torn; package logstore tests those.

@@ -80,11 +80,12 @@ func prepareLargeEntries(t *testing.T, s *setting) {
 	must(t, closeNode(n))
 }
 
-// deletionReporter is a sink for a node's log that reports deletions.
+// deletionReporter is a sink for a node's log. It ends the prelude when a deletion begins.
 type deletionReporter struct{ hasBegun atomic.Bool }
 
 func (d *deletionReporter) Accept(_ string, _ hclog.Level, message string, _ ...any) {
 	if message == largeEntriesMessage || message == shortDiskMessage {
+		report(prelude, nil)
 		report(message, nil)
 		d.hasBegun.Store(true)
 	}
@@ -119,7 +120,7 @@ func playLargeEntries(s setting) {
 	var deletion deletionReporter
 	envErr := os.Setenv("TREENODE_TEST_TRAILING_BYTES", "1") // twice the state remains
 	n, err := deletion.open(s.longLogConfig(), s.Addr)
-	if !report(prelude, errors.Join(envErr, err)) {
+	if !report("start", errors.Join(envErr, err)) {
 		return
 	}
 	first := n.Stats().FirstLog
@@ -140,7 +141,7 @@ func playShortDisk(s setting) {
 		return cluster.Space{Total: 1 << 30, Free: 1 << 30}, nil
 	}
 	n, err := deletion.open(c, s.Addr)
-	if !report(prelude, err) {
+	if !report("start", err) {
 		return
 	}
 	first := n.Stats().FirstLog
