@@ -29,7 +29,7 @@ const (
 )
 
 func main() {
-	rounds := flag.Int("rounds", 30, "`number` of rounds in each of the ten periods")
+	rounds := flag.Int("rounds", 10, "`number` of rounds in each of the ten periods")
 	program := flag.String("program", "", "the treenode to test (default: that of this tree)")
 	flag.Parse()
 	if *rounds < 1 || flag.NArg() > 0 {

@@ -19,7 +19,9 @@ import (
 const (
 	siteHosts   = 400
 	gpusPerHost = 8
-	// populatesPerRound is how often the unchanged inventory of the site is sent. Each takes 400 kB of log.
+	// metadataBytes is the length of each GPU's description. Each is different, because an entry stores equal strings once.
+	metadataBytes = 360
+	// populatesPerRound is how often the unchanged inventory of the site is sent. Each takes about 1.7 MB of log.
 	populatesPerRound = 12
 	rentedHosts       = 20
 	bulkConsumers     = 8000
@@ -42,9 +44,11 @@ func newReconciler(cluster *stage.Cluster, program string) *reconciler {
 			Inventories: map[string]client.Inventory{"VCPU": {Total: 128}, "MEMORY_MB": {Total: 1 << 20}},
 		})
 		for gpu := range gpusPerHost {
+			id := uuid.NewString()
 			site = append(site, client.PopulateProvider{
 				Name: fmt.Sprintf("%s-gpu-%d", siteHost(i), gpu), Parent: siteHost(i),
 				Inventories: map[string]client.Inventory{"PGPU": {Total: 1}},
+				Resources:   map[string][]client.Device{"PGPU": {{Identifier: id, Metadata: strings.Repeat(id, metadataBytes/len(id))}}},
 			})
 		}
 	}
