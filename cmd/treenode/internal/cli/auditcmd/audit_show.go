@@ -111,6 +111,9 @@ func missingNotes(ctx context.Context, s *session.Session, since time.Time, last
 			render.Linef(&b, "Note: %s.", describeMarker(&r))
 		}
 	}
+	if h.Next != "" { // bulk changes have filled the page, and reading them all could take minutes
+		render.Linef(&b, "Note: only the latest part of this period was checked for gaps. To check all, on a node: treenode audit verify DIR")
+	}
 	if h.KnownSince.IsZero() || h.KnownSince.After(since) {
 		render.Linef(&b, "%s", beginningNote(&h)+restoreNote(h.Records))
 	}
