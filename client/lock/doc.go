@@ -36,4 +36,9 @@
 // The lock NAME is the provider lock_NAME, which has one unit of the class CUSTOM_LOCK. The holder has
 // a leased claim on that unit, so programs in other languages can take the same lock. Locks are not reentrant.
 // A lock stays until you remove its provider, which fails while the lock is held.
+//
+// # Giving up
+//
+// If [Do] gives up while the cluster does not respond, its request may still get the lock. The client then releases the
+// lock in the background. If the program exits first, the lock is free when its lease runs out.
 package lock

@@ -22,4 +22,9 @@
 //     clocks to be corrected (fsm.View.GraceUntil). If its job was only cut off, that makes it again.
 //
 // Below fsm.LevelLab the log has neither kind of entry, so the time is only slewed.
+//
+// # Clocks that are ahead at the first start
+//
+// The cluster time also stays ahead after a correction if a new or just restored cluster has started with clocks that are
+// ahead. Join tokens may then expire early. Any time during which all servers are off reduces the error.
 package clustertime

@@ -64,4 +64,9 @@
 //   - A GPU that was refused, or is used without a claim, is planned for an hour as if a job without an end had it.
 //     After that, plans leave it out.
 //   - An extension of a backfilled job beyond the forecast is refused whenever a reservation might have to wait for it.
+//
+// # Pools
+//
+// An entry that needs GPUs and something from a pool, such as a licence, keeps its GPUs reserved on one machine while it
+// waits for the pool. The next entry reserves GPUs on another machine.
 package scheduler

@@ -6,4 +6,7 @@
 // Two kinds of job are not recognized, so their claims are left to the caller. The first is a job of "run --claim" on a
 // claim without an end. The second is a job that its timed claim does not name. Such a job is missed if only a part of the
 // claim is drained, or if the leader changes within seconds of the cancellation.
+//
+// If a job with --claim uses a claim with a time limit, the whole claim is released, even if only some of its resources are
+// drained. "user remove" removes the user first, so that they can start nothing meanwhile.
 package bulkstop

@@ -143,4 +143,8 @@
 //
 // A job that has lost its lease is reported as gone if, during a pass, its GPU belongs to an unmarked claim of the same
 // user that names no process. Only a waiter's brief trial, and the offer of an earlier release's waiter, are such claims.
+//
+// A faulty or hostile agent can list another machine's identifiers before that machine is first published, which then looks
+// like a clone. The remedy is to revoke that agent's token and run "treenode device remove", or to start the new agent with
+// --identity.
 package agent

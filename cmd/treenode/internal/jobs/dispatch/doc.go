@@ -65,4 +65,10 @@
 // A waiter keeps at most eight connections to a machine, and logs in again if one does not respond within two seconds.
 // No job uses a login from before its submission. A job has its own login if it is attached, or if its machine has an
 // earlier release, or has systemd and does not let the user linger.
+//
+// A connection stays open for a minute after a start, or after a check of files for --copy, and is reused for at most five
+// minutes. A running job does not depend on it.
+//
+// A ProxyJump host that refuses a login counts one failure for each machine behind it. Once "treenode login --everywhere"
+// has found a machine ready, the waiter checks it again, however many logins have failed there.
 package dispatch

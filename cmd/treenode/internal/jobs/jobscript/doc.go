@@ -14,4 +14,8 @@
 //
 // A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to
 // the command: "./job.sh" becomes, for example, "/bin/bash ./job.sh".
+//
+// A script counts as leaving work in the background if its last "&" is followed only by short sleeps, status commands such
+// as date and ps, or builtins other than wait. Its job fails if the script ends within 10 seconds while its programs still
+// run, or within an hour if the script sleeps between starting them.
 package jobscript

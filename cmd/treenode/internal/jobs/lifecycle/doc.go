@@ -76,4 +76,14 @@
 //   - A job can't resume a claim on a provider that has been removed.
 //   - A claim that is made again after a restore records neither backfill nor an outer job. A job that waits in the
 //     backup, but now runs, is listed as canceled if its user is removed just after the restore.
+//   - A job that is canceled while disconnected can miss that and claim again, after a restore or if it began over seven
+//     days ago. "claim release" stops it. An election can make the cluster forget the cancellation of an absent waiting job
+//     of "treenode run".
+//   - A running job whose --for exceeds a new longest duration keeps its end, but as a hard limit, so SIGTERM comes one
+//     grace period earlier.
+//   - A job switches to a new login only if that has the same CA or, without a CA, still lists all the old addresses.
+//   - A job waits up to 5 seconds for a GPU that is over half full without a process, or 20 seconds with --claim or --wait
+//     0.
+//   - A job on somebody else's claim, as with "run --user bob", is stopped if its starter loses the right to change that
+//     claim.
 package lifecycle
