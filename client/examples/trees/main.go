@@ -31,20 +31,22 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// A signal only ends the work early: each transaction still gets its outcome.
 	working, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	time.AfterFunc(15*time.Second, stop)
-	if err := run(context.Background(), c, working.Done()); err != nil {
+	if err := run(working, c); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, c *client.Client, done <-chan struct{}) (err error) {
+func run(working context.Context, c *client.Client) (err error) {
+	ctx := context.WithoutCancel(working)  // each transaction must get its outcome, even after a signal
 	root := "demo-" + uuid.NewString()[:4] // also begins the other names, which must be unique in the whole store
 	ops := []client.Op{{CreateProvider: &client.CreateProvider{Name: root}}}
-	racks := []*rack{{root: root, letter: "a"}, {root: root, letter: "b"}, {root: root, letter: "c"}}
-	for _, r := range racks {
-		ops = append(ops, client.Op{CreateProvider: &client.CreateProvider{Name: r.name(), Parent: root}})
+	var racks []*rack
+	for _, letter := range []string{"a", "b", "c"} {
+		r := &rack{name: root + "-rack-" + letter, hostPrefix: root + "-host-" + letter}
+		racks = append(racks, r)
+		ops = append(ops, client.Op{CreateProvider: &client.CreateProvider{Name: r.name, Parent: root}})
 	}
 	if _, err := c.Txn(ctx, client.Txn{Ops: ops}); err != nil {
 		return err
@@ -55,13 +57,9 @@ func run(ctx context.Context, c *client.Client, done <-chan struct{}) (err error
 	var wg sync.WaitGroup
 	for i, r := range racks {
 		wg.Go(func() {
-			for errs[i] == nil {
-				select {
-				case <-done:
-					return
-				case <-time.After(50 * time.Millisecond):
-					errs[i] = r.change(ctx, c)
-				}
+			for errs[i] == nil && working.Err() == nil {
+				errs[i] = r.change(ctx, c)
+				time.Sleep(50 * time.Millisecond)
 			}
 		})
 	}
@@ -73,9 +71,9 @@ func run(ctx context.Context, c *client.Client, done <-chan struct{}) (err error
 }
 
 // A rack records what its subtree must contain. Only one goroutine changes it.
-// No host name or claim is used twice, so a later change cannot hide one that was lost or half done.
+// No host name or claim is used twice, so a later one cannot hide one that was lost or half done.
 type rack struct {
-	root, letter                  string
+	name, hostPrefix              string
 	hosts                         [2]host
 	lastHost, committed, rejected int
 }
@@ -84,8 +82,6 @@ type host struct {
 	providers []client.PopulateProvider // the host, then its GPUs; nil if the rack has no host here
 	claims    [2]client.ConsumerClaim   // one for each GPU; empty if the GPU is free
 }
-
-func (r *rack) name() string { return r.root + "-rack-" + r.letter }
 
 // change sends one random transaction, and records its outcome.
 //
@@ -99,10 +95,10 @@ func (r *rack) change(ctx context.Context, c *client.Client) error {
 	switch n := rand.N(20); {
 	case h.providers == nil: // add a host with its GPUs
 		r.lastHost++
-		name := fmt.Sprint(r.root, "-host-", r.letter, r.lastHost)
-		h.providers = []client.PopulateProvider{{Name: name, Parent: r.name(), Inventories: hostInventories(256)}}
+		name := fmt.Sprint(r.hostPrefix, r.lastHost)
+		h.providers = []client.PopulateProvider{{Name: name, Parent: r.name, Inventories: hostInventories(256)}}
+		one := map[string]client.Inventory{"PGPU": {Total: 1}}
 		for i := range h.claims {
-			one := map[string]client.Inventory{"PGPU": {Total: 1}}
 			h.providers = append(h.providers, client.PopulateProvider{Name: fmt.Sprint(name, "-gpu-", i), Parent: name, Inventories: one})
 		}
 		op.Populate = &client.Populate{Providers: h.providers}
@@ -164,7 +160,7 @@ func check(ctx context.Context, c *client.Client, root string, racks []*rack) er
 	for _, r := range racks {
 		committed += r.committed
 		rejected += r.rejected
-		count(1, isBelow, r.name(), root)
+		count(1, isBelow, r.name, root)
 		for _, h := range r.hosts {
 			for _, p := range h.providers {
 				count(1, isBelow, p.Name, p.Parent)
