@@ -171,6 +171,11 @@ func (p *Processes) Can(a Ability) error {
 		return p.net.canShape()
 	case Disk:
 		return p.disks.can()
+	case Memory:
+		if p.config.MemoryBytes == 0 {
+			return &UnsupportedError{Memory, "the nodes have no cgroups of their own"}
+		}
+		return nil
 	case Trace:
 		if reason := TraceUnsupported(); reason != "" {
 			return &UnsupportedError{Trace, reason}
