@@ -32,7 +32,7 @@ func newStoredClient(follow bool, options []client.Option) (*client.Client, erro
 		})
 		own = append(own,
 			client.WithTokenSource(func(context.Context) (string, error) { return current().Token, nil }),
-			client.WithEndpointSource(func() []string { return current().Endpoints }))
+			client.WithEndpointSource(func() []string { return withHTTPS(current().Endpoints) }))
 	}
 	return first.NewClient(append(own, options...)...)
 }

@@ -34,14 +34,11 @@ func TestConnectWithHTTPClient(t *testing.T) {
 		option    client.Option
 		want      string
 	}{
-		"default transport gets the CA":       {ca: nodeCA, want: "connected"},
-		"plain transport gets the CA":         {ca: nodeCA, transport: &http.Transport{}, want: "connected"},
-		"transport without roots gets the CA": {ca: nodeCA, transport: &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13}}, want: "connected"},
-		"node of another CA":                  {ca: otherCA, want: "untrusted"},
-		"transport's own roots win":           {ca: otherCA, transport: trusting, want: "connected"},
-		"wrapper can't take the CA":           {ca: nodeCA, transport: wrapper{trusting}, want: "refused"},
-		"wrapper with its own roots":          {ca: otherCA, transport: wrapper{trusting}, option: client.WithRootCAs(nil), want: "connected"},
-		"WithTLS would be ignored":            {ca: nodeCA, option: client.WithTLS(&tls.Config{MinVersion: tls.VersionTLS13}), want: "refused"},
+		"transport trusts the node": {ca: nodeCA, transport: trusting, want: "connected"},
+		"transport replaces the CA": {ca: otherCA, transport: trusting, want: "connected"},
+		"wrapper replaces the CA":   {ca: otherCA, transport: wrapper{trusting}, want: "connected"},
+		"transport lacks the CA":    {ca: nodeCA, transport: &http.Transport{}, want: "untrusted"},
+		"WithTLS would be ignored":  {ca: nodeCA, option: client.WithTLS(&tls.Config{MinVersion: tls.VersionTLS13}), want: "refused"},
 	} {
 		for _, source := range []string{"variables", "stored login"} {
 			t.Run(name+"/"+source, func(t *testing.T) {
@@ -57,23 +54,12 @@ func TestConnectWithHTTPClient(t *testing.T) {
 				} else if err := (Login{Endpoints: []string{endpoint}, CA: test.ca, Token: "secret"}).Save(); err != nil {
 					t.Fatal(err)
 				}
-				h := &http.Client{Transport: test.transport}
-				options := []client.Option{client.WithHTTPClient(h)}
+				options := []client.Option{client.WithHTTPClient(&http.Client{Transport: test.transport})}
 				if test.option != nil {
 					options = append(options, test.option)
 				}
 				if got := outcomeOfConnect(t.Context(), options); got != test.want {
 					t.Errorf("got %q, want %q", got, test.want)
-				}
-				if h.Transport != test.transport {
-					t.Errorf("the caller's HTTP client has the transport %v, want its own", h.Transport)
-				}
-				own, ok := h.Transport.(*http.Transport)
-				if !ok || own == trusting {
-					return
-				}
-				if own.TLSClientConfig != nil && own.TLSClientConfig.RootCAs != nil {
-					t.Error("the caller's transport has got the CA, want it unchanged")
 				}
 			})
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -46,8 +47,27 @@ func (l Login) NewClient(options ...client.Option) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	roots := client.WithRootCAs(func() *x509.CertPool { return config.RootCAs })
-	return client.New(l.Endpoints, append([]client.Option{roots, client.WithToken(l.Token)}, options...)...)
+	return newTLSClient(l.Endpoints, client.WithTLS(config), append([]client.Option{client.WithToken(l.Token)}, options...))
+}
+
+// newTLSClient returns a client with the option trust, unless an HTTP client among the options replaces it.
+func newTLSClient(endpoints []string, trust client.Option, options []client.Option) (*client.Client, error) {
+	c, err := client.New(endpoints, append([]client.Option{trust}, options...)...)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Field == "tls" {
+		return client.New(withHTTPS(endpoints), options...)
+	}
+	return c, err
+}
+
+// withHTTPS adds the scheme https to the endpoints that have none.
+func withHTTPS(endpoints []string) []string {
+	urls := slices.Clone(endpoints)
+	for i, e := range urls {
+		if !strings.Contains(e, "://") {
+			urls[i] = "https://" + e
+		}
+	}
+	return urls
 }
 
 // TLSConfig returns a configuration that trusts the login's CA and no other.
