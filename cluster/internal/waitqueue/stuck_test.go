@@ -52,3 +52,25 @@ func TestNoClaimWaitsForAStuckJob(t *testing.T) {
 		ann.want(true, "once the second machine is free")
 	})
 }
+
+// A process that hangs in the driver does no work, so the idle limit often stops its job before its time is over.
+func TestNoClaimWaitsForAStuckJobThatWasIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		stuck := &visitor{rig: r, user: "stuck", gpus: 3, lasts: time.Minute}
+		stuck.want(true, "on an idle machine")
+		r.apply(tree.SetUserLimit{User: "stuck", Class: tree.IdleClass, Amount: 3600})
+		hold, _ := r.queue.config.View().Tree.HoldOf(stuck.consumer)
+		r.apply(tree.GiveIdleNotice{Consumer: stuck.consumer, Revision: hold.Revision})
+		r.apply(tree.StopIdle{Consumer: stuck.consumer, Revision: hold.Revision})
+		if r.queue.config.View().Tree.IdleReason(stuck.consumer) == "" {
+			t.Fatal("the idle limit has not stopped the job")
+		}
+		ann := &visitor{rig: r, user: "ann", gpus: 4}
+		stay(2*time.Minute+stuckCheckInterval+2*time.Second, ann)
+		if ann.last.Start != 0 || !ann.last.Planned.IsZero() {
+			t.Errorf("got %+v, want no start and no reservation", ann.last)
+		}
+		(&visitor{rig: r, user: "bob", gpus: 1}).want(true, "beside the stuck job")
+	})
+}
