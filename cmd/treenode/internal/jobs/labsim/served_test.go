@@ -493,7 +493,15 @@ func (r *request) meetsNested() bool {
 // reserves reports whether a waiting claim that finds no room certainly has a reservation, or waits behind a reservation of
 // the same size.
 func (o queueState) reserves(r *request, ahead []*request) bool {
-	return !o.unschedulable(r) && !o.aboveLimit(r) && o.withinLimits(r, ahead)
+	return !o.unschedulable(r) && !o.aboveLimit(r) && o.withinLimits(r, ahead) && !o.meetsStuckJob(r)
+}
+
+// meetsStuckJob reports whether r could use what a job holds a minute after its end. The queue does not wait for such a job.
+func (o queueState) meetsStuckJob(r *request) bool {
+	return slices.ContainsFunc(o.lab.jobs, func(j *labJob) bool {
+		c := j.claimIn(o.facts)
+		return j.hung() && c != nil && c.end != 0 && elapsed(c.end, o.now) > time.Minute-atOnce && r.competes(j.holder())
+	})
 }
 
 // stoppingUntil returns until when the queue may wait for released jobs, or 0.
