@@ -74,3 +74,19 @@ func TestNoClaimWaitsForAStuckJobThatWasIdle(t *testing.T) {
 		(&visitor{rig: r, user: "bob", gpus: 1}).want(true, "beside the stuck job")
 	})
 }
+
+func TestJobWithANewEndIsNoLongerStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		stuck, ann := &visitor{rig: r, user: "stuck", gpus: 4, lasts: time.Second}, &visitor{rig: r, user: "ann", gpus: 4}
+		stuck.want(true, "on an idle machine")
+		time.Sleep(2 * time.Minute)
+		ann.want(false, "beside the stuck job")
+		r.apply(tree.SetHold{Consumer: stuck.consumer, For: time.Hour.Microseconds(), Lease: 30})
+		end := clusterNow() + tree.Time(time.Hour.Microseconds())
+		stay(4*time.Second, ann)
+		if ann.last.Start != end {
+			t.Errorf("got the start %v, want %v", ann.last.Start, end)
+		}
+	})
+}
