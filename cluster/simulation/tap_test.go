@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"errors"
+	"io"
 	"net"
 	"os"
 	"time"
@@ -38,13 +40,14 @@ func (l tappedLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net
 }
 
 // A tappedConn checks the messages on an outgoing Raft stream, and delays some snapshots. It relies on each
-// request and response being written and read at once, which holds for the small ones of a history.
+// response being read at once, and on no write holding parts of two requests.
 type tappedConn struct {
 	net.Conn
 	probe   *probe
 	to      string // the server's ID
 	decoder *codec.Decoder
 
+	partial  []byte                   // the start of a large request, which Raft writes in pieces
 	vote     *raft.RequestVoteRequest // the request whose response is next
 	snapshot bool                     // the rest of the stream is a snapshot
 	delay    time.Duration            // if not 0, the snapshot arrives this long after its sender has given up
@@ -53,7 +56,13 @@ type tappedConn struct {
 
 func (c *tappedConn) Write(b []byte) (int, error) {
 	if !c.snapshot {
-		c.probe.report("sends a message to "+c.to, c.checkRequest(b))
+		c.partial = append(c.partial, b...)
+		err := c.checkRequest(c.partial)
+		isIncomplete := c.partial[0] == rpcAppendEntries && errors.Is(err, io.EOF)
+		if !isIncomplete {
+			c.partial = nil
+			c.probe.report("sends a message to "+c.to, err)
+		}
 	}
 	if c.delay > 0 {
 		c.held = append(c.held, b...)
