@@ -20,6 +20,7 @@ const (
 	metaVersion     = 2
 	metaPageSize    = 8
 	metaRoot        = 16
+	metaFreelist    = 32
 	metaPagesEnd    = 40
 	metaTransaction = 48
 	metaChecksum    = 56
@@ -29,7 +30,7 @@ const (
 
 // meta holds the fields of a meta record that inspect needs.
 type meta struct {
-	pageSize, root, pagesEnd, transaction uint64
+	pageSize, root, freelist, pagesEnd, transaction uint64
 }
 
 // inspect checks the structure of an existing bbolt file without modifying it. It
@@ -61,7 +62,10 @@ func inspectFile(f io.ReaderAt, path string, buckets bucketVisitors) error {
 		return err
 	}
 	w := &pageWalker{f: f, path: path, meta: m, buckets: buckets, seen: map[uint64]bool{}}
-	return w.tree(m.root, w.bucket)
+	if err := w.tree(m.root, w.bucket); err != nil {
+		return err
+	}
+	return w.freelist()
 }
 
 // inspectMetas checks that both meta records are intact, and returns the newer. The
@@ -93,6 +97,7 @@ func inspectMeta(f io.ReaderAt, path string, page, offset uint64) (meta, error) 
 	m := meta{
 		pageSize:    uint64(binary.NativeEndian.Uint32(b[metaPageSize:])),
 		root:        u64(metaRoot),
+		freelist:    u64(metaFreelist),
 		pagesEnd:    u64(metaPagesEnd),
 		transaction: u64(metaTransaction),
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
+	"slices"
 )
 
 // A bbolt page is id(8) flags(2) count(2) overflow(4), then count elements of 16
@@ -19,6 +21,7 @@ const (
 	bucketLen        = 16
 	pageBranch       = 1
 	pageLeaf         = 2
+	pageFreelist     = 16 // its elements are page(8)
 	elementBucket    = 1
 	maxTreeDepth     = 64
 	bucketNameLogs   = "logs"
@@ -70,7 +73,7 @@ func (w *pageWalker) tree(root uint64, visit func(element) error) error {
 // page visits a page and its descendants. All keys must be in the range [lo, hi); a
 // nil bound is open.
 func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(element) error) error {
-	p, err := w.load(id)
+	p, err := w.load(id, pageBranch, pageLeaf)
 	if err != nil {
 		return err
 	}
@@ -99,8 +102,28 @@ func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(elemen
 	return nil
 }
 
-// load reads the beginning of a page, and marks the page as in use.
-func (w *pageWalker) load(id uint64) (page, error) {
+// freelist checks that the stored list of free pages, if any, has no page that is in use. Call it after tree.
+func (w *pageWalker) freelist() error {
+	if w.meta.freelist == math.MaxUint64 {
+		return nil
+	}
+	p, err := w.load(w.meta.freelist, pageFreelist)
+	if err != nil {
+		return err
+	}
+	ids, err := w.read(p, pageHeaderLen, 8*uint64(binary.NativeEndian.Uint16(p.data[10:])))
+	for b := range slices.Chunk(ids, 8) {
+		id := binary.NativeEndian.Uint64(b)
+		if id < 2 || id >= w.meta.pagesEnd || w.seen[id] {
+			return w.corrupt(p.id, "page %d is listed as free, but is not", id)
+		}
+		w.seen[id] = true
+	}
+	return err
+}
+
+// load reads the beginning of a page that has one of the given types, and marks the page as in use.
+func (w *pageWalker) load(id uint64, types ...uint16) (page, error) {
 	if id < 2 || id >= w.meta.pagesEnd {
 		return page{}, w.corrupt(id, "the page is outside the file's %d pages", w.meta.pagesEnd)
 	}
@@ -112,8 +135,8 @@ func (w *pageWalker) load(id uint64) (page, error) {
 	if own := binary.NativeEndian.Uint64(data); own != id {
 		return page{}, w.corrupt(id, "the page is labeled as page %d", own)
 	}
-	if flags := binary.NativeEndian.Uint16(data[8:]); flags != pageBranch && flags != pageLeaf {
-		return page{}, w.corrupt(id, "the page has type %#x, which is neither branch nor leaf", flags)
+	if flags := binary.NativeEndian.Uint16(data[8:]); !slices.Contains(types, flags) {
+		return page{}, w.corrupt(id, "the page has type %#x, want one of %#x", flags, types)
 	}
 	span := 1 + uint64(binary.NativeEndian.Uint32(data[12:]))
 	if span > w.meta.pagesEnd-id {
