@@ -111,7 +111,16 @@ func (w *pageWalker) freelist() error {
 	if err != nil {
 		return err
 	}
-	ids, err := w.read(p, pageHeaderLen, 8*uint64(binary.NativeEndian.Uint16(p.data[10:])))
+	offset := uint64(pageHeaderLen)
+	count := uint64(binary.NativeEndian.Uint16(p.data[10:]))
+	if count == math.MaxUint16 { // a count that does not fit in the header precedes the elements
+		count = binary.NativeEndian.Uint64(p.data[offset:])
+		offset += 8
+	}
+	if count > p.size/8 {
+		return w.corrupt(p.id, "the page is too small for a list of %d free pages", count)
+	}
+	ids, err := w.read(p, offset, 8*count)
 	for b := range slices.Chunk(ids, 8) {
 		id := binary.NativeEndian.Uint64(b)
 		if id < 2 || id >= w.meta.pagesEnd || w.seen[id] {
