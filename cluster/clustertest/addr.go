@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+
+	"github.com/treenode/treenode/internal/portprobe"
 )
 
 // This port range is below the kernel's ephemeral ports.
@@ -26,10 +28,7 @@ func FreeAddr(t testing.TB) string {
 		port := minPort + portCounter.Add(1)%(maxPort-minPort)
 		for _, host := range hosts {
 			addr := net.JoinHostPort(host, fmt.Sprint(port))
-			if l, err := net.Listen("tcp", addr); err == nil {
-				if err := l.Close(); err != nil {
-					t.Fatal(err)
-				}
+			if portprobe.Check(t.Context(), addr) == nil {
 				return addr
 			}
 		}

@@ -1,15 +1,17 @@
 package local
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"sync/atomic"
+
+	"github.com/treenode/treenode/internal/portprobe"
 )
 
 // This range is below the kernel's ephemeral ports, so a stopped node's port stays free.
@@ -41,13 +43,7 @@ func FreePorts(n int) ([]int, error) {
 }
 
 // checkPortFree returns an error if the port is in use.
-func checkPortFree(port int) error {
-	l, err := net.Listen("tcp", Loopback(port))
-	if err != nil {
-		return err
-	}
-	return l.Close()
-}
+func checkPortFree(port int) error { return portprobe.Check(context.Background(), Loopback(port)) }
 
 // Loopback returns the address of a port on 127.0.0.1.
 func Loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

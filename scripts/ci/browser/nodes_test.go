@@ -2,6 +2,7 @@ package browser
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -171,14 +172,15 @@ func freeAddress(t *testing.T) string {
 	t.Helper()
 	const firstPort, attempts = 9000, 100
 	for range attempts {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", firstPort+portsTried.Add(1)))
-		if err != nil {
-			continue
+		// Do not listen: a child that another test starts meanwhile would keep the port until its exec.
+		addr := fmt.Sprint("127.0.0.1:", firstPort+portsTried.Add(1))
+		conn, err := net.Dial("tcp", addr)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return addr
 		}
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
+		if err == nil {
+			conn.Close()
 		}
-		return l.Addr().String()
 	}
 	t.Fatalf("got no free port in %d attempts, want one", attempts)
 	return ""

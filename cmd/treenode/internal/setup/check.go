@@ -16,6 +16,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/datadir"
+	"github.com/treenode/treenode/internal/portprobe"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -190,11 +191,7 @@ func (in *Installation) checkAddress(ctx context.Context) error {
 }
 
 func tryListen(ctx context.Context, host string, port int) error {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
-	if err != nil {
-		return err
-	}
-	return l.Close()
+	return portprobe.Check(ctx, net.JoinHostPort(host, strconv.Itoa(port)))
 }
 
 // checkCluster makes sure that the machine can use the running cluster. Founding nodes have no cluster

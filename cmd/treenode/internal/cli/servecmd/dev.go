@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -27,6 +26,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/cmd/treenode/local"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/portprobe"
 	"github.com/treenode/treenode/transport/ui"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -225,12 +225,8 @@ func runDev(cmd *cobra.Command, o devOptions, command *devCommand) (err error) {
 func startNodes(ctx context.Context, cluster *local.Cluster) error {
 	// A directory keeps its ports. Another cluster that has taken them must not be mistaken for this one.
 	for _, n := range cluster.Nodes {
-		listener, err := net.Listen("tcp", n.API)
-		if err != nil {
+		if err := portprobe.Check(ctx, n.API); err != nil {
 			return fmt.Errorf("node %s: %w", n.ID, err)
-		}
-		if err := listener.Close(); err != nil {
-			return err
 		}
 	}
 	if err := cluster.Start(); err != nil {
