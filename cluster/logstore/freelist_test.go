@@ -73,7 +73,7 @@ func TestLongFreelistIsAccepted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	put(bucketNameStable, 100) // so that the count, if it were read as a page, would duplicate an element
+	put(bucketNameStable, 100) // so that the count, if misread as a page number, names a page that is already in the list
 	put(bucketNameLogs, math.MaxUint16)
 	put(bucketNameLogs, 0)
 	stats := db.Stats()

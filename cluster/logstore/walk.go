@@ -102,9 +102,12 @@ func (w *pageWalker) page(id uint64, depth int, lo, hi []byte, visit func(elemen
 	return nil
 }
 
+// noFreelist is the value of meta.freelist in a file that stores no list of free pages.
+const noFreelist = math.MaxUint64
+
 // freelist checks that the stored list of free pages, if any, has no page that is in use. Call it after tree.
 func (w *pageWalker) freelist() error {
-	if w.meta.freelist == math.MaxUint64 {
+	if w.meta.freelist == noFreelist {
 		return nil
 	}
 	p, err := w.load(w.meta.freelist, pageFreelist)
@@ -121,6 +124,9 @@ func (w *pageWalker) freelist() error {
 		return w.corrupt(p.id, "the page is too small for a list of %d free pages", count)
 	}
 	ids, err := w.read(p, offset, 8*count)
+	if err != nil {
+		return err
+	}
 	for b := range slices.Chunk(ids, 8) {
 		id := binary.NativeEndian.Uint64(b)
 		if id < 2 || id >= w.meta.pagesEnd || w.seen[id] {
@@ -128,7 +134,7 @@ func (w *pageWalker) freelist() error {
 		}
 		w.seen[id] = true
 	}
-	return err
+	return nil
 }
 
 // load reads the beginning of a page that has one of the given types, and marks the page as in use.
