@@ -29,7 +29,7 @@ func TestCheckReportsPortInUse(t *testing.T) {
 
 func TestPortIsFreeWhileCopyOfSocketIsOpen(t *testing.T) {
 	l := occupyPort(t)
-	// The first listener only chooses the port. A shutdown treats a port that the kernel has chosen differently.
+	// Listen again with an explicit port, as callers do. After a shutdown, only such a socket stays bound to its port.
 	addr := l.Addr().String()
 	l.Close()
 	l, err := listen(t.Context(), addr)
