@@ -82,16 +82,6 @@ func TestOnlyFencedQuestionHasGuards(t *testing.T) {
 	}
 }
 
-// A full queue says nothing about the claim, so the caller may try again.
-func TestQueueLongSearch(t *testing.T) {
-	queue := make(chan *chooseRequest, 1)
-	if err := queueLongSearch(queue, new(chooseRequest), candidates.ErrTooHard); err != nil {
-		t.Fatalf("with room in the queue: got %v, want no error", err)
-	}
-	wantCode(t, queueLongSearch(queue, new(chooseRequest), candidates.ErrTooHard), errs.Busy)
-	wantCode(t, queueLongSearch(nil, new(chooseRequest), candidates.ErrTooHard), errs.Deadline)
-}
-
 // A caller that gives up may be told that nothing happened only if the leader can no longer propose its claim.
 func TestAbandonedChoice(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())

@@ -1,0 +1,76 @@
+package propose
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+
+	"github.com/treenode/treenode/cluster/errs"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+const (
+	// quickSearchSteps limits a search on the main queue, to about 10 ms.
+	quickSearchSteps = 200_000
+	// quickSearchTimeout limits it too, because a step on a very large machine takes far longer than others.
+	quickSearchTimeout = 20 * time.Millisecond
+	// slowRequestMemory is how long the repetitions of a slow request go straight to the slow queue.
+	slowRequestMemory = time.Second
+)
+
+// A searcher runs the searches of one queue. A search ends when its caller leaves. On the main queue it also ends if it
+// is slow, and its request moves to a separate queue, so that it does not delay fast ones.
+type searcher struct {
+	slowQueue chan<- *chooseRequest // nil for the slow queue's own searcher
+
+	lastSlow   *candidates.Choice // of the last search that exceeded the limits
+	lastSlowAt time.Time
+}
+
+// search is Question.On within the queue's limits. It returns candidates.ErrTooHard if it has ended early.
+func (s *searcher) search(req *chooseRequest, view *fsm.View, state *tree.State, at tree.Time, chooser *candidates.Chooser) (Chosen, error) {
+	q := *req.question // the caller may still use the original
+	if s.slowQueue == nil {
+		q.Choice.Request.Stop = req.ctx.Err
+		return q.On(view, state, at, 0, chooser)
+	}
+	start := time.Now()
+	if start.Sub(s.lastSlowAt) < slowRequestMemory && sameSearch(s.lastSlow, &req.question.Choice) {
+		return Chosen{}, candidates.ErrTooHard
+	}
+	q.Choice.Request.Stop = func() error {
+		if time.Since(start) > quickSearchTimeout {
+			return context.DeadlineExceeded
+		}
+		return req.ctx.Err()
+	}
+	chosen, err := q.On(view, state, at, quickSearchSteps, chooser)
+	if errors.Is(err, candidates.ErrTooHard) && req.ctx.Err() == nil {
+		s.lastSlow, s.lastSlowAt = new(req.question.Choice), time.Now()
+	}
+	return chosen, err
+}
+
+// sameSearch reports whether two choices need the same work.
+func sameSearch(a, b *candidates.Choice) bool {
+	return len(a.Consumers) == len(b.Consumers) && a.Level == b.Level && reflect.DeepEqual(&a.Request, &b.Request)
+}
+
+// queueLongSearch passes on a request whose search has ended early, or returns the error for its caller.
+func (s *searcher) queueLongSearch(req *chooseRequest, cause error) error {
+	if err := req.ctx.Err(); err != nil {
+		return endedBeforeChoice(errs.Deadline, err)
+	}
+	if s.slowQueue == nil {
+		return errs.New(errs.Deadline, cause, "the claim needs fewer conditions, or fewer providers to search")
+	}
+	select {
+	case s.slowQueue <- req:
+		return nil
+	default:
+		return errs.New(errs.Busy, nil, "the leader is busy: %d claims are already queued for a long search; try again", cap(s.slowQueue))
+	}
+}
