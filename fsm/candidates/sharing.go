@@ -1,0 +1,83 @@
+package candidates
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// sharingTrait marks a provider that serves every tree with which it shares an
+// aggregate.
+const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
+
+func (p *plan) findSharing() {
+	trait, ok := p.state.TraitNumber(sharingTrait)
+	if !ok {
+		return
+	}
+	p.sharingTrait = trait
+	rooms := make([]room, len(p.classes))
+	p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
+		provider, _ := p.state.ByNumber(number)
+		index := int32(len(p.sharing)) //nolint:gosec // provider numbers have 32 bits
+		p.loadRooms(provider, rooms)
+		s := sharingProvider{provider: provider, fits: make([]bool, len(p.kinds))}
+		fitsAny := false
+		for k := range p.kinds {
+			if p.fits(k, provider, rooms, nil) {
+				s.fits[k], fitsAny = true, true
+				p.kinds[k].shared = append(p.kinds[k].shared, index)
+			}
+		}
+		if fitsAny {
+			p.addSharing(s)
+		}
+		return true
+	})
+}
+
+// includeAllSharing registers all sharing providers, including those with no free
+// capacity.
+func (p *plan) includeAllSharing() {
+	p.sharing, p.sharedBy = nil, nil
+	if trait, ok := p.state.TraitNumber(sharingTrait); ok {
+		p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
+			provider, _ := p.state.ByNumber(number)
+			p.addSharing(sharingProvider{provider: provider})
+			return true
+		})
+	}
+}
+
+// addSharing registers a provider that serves the members of its aggregates.
+func (p *plan) addSharing(s sharingProvider) {
+	index := int32(len(p.sharing)) //nolint:gosec // provider numbers have 32 bits
+	p.sharing = append(p.sharing, s)
+	if p.sharedBy == nil {
+		p.sharedBy = make(map[tree.UUID][]int32)
+	}
+	addToAggregates(p.sharedBy, s.provider, index)
+}
+
+func addToAggregates(sharedBy map[tree.UUID][]int32, provider tree.Provider, index int32) {
+	provider.EachAggregate(func(a tree.UUID) bool {
+		sharedBy[a] = append(sharedBy[a], index)
+		return true
+	})
+}
+
+// sharedWith returns the sharing providers that are in an aggregate with any of the
+// members, in order. It reuses the memory of buf.
+func sharedWith(members []tree.Provider, sharedBy map[tree.UUID][]int32, buf []int32) []int32 {
+	all, added := buf[:0], map[tree.UUID]bool{}
+	for _, m := range members {
+		m.EachAggregate(func(a tree.UUID) bool {
+			if shared := sharedBy[a]; shared != nil && !added[a] {
+				all, added[a] = append(all, shared...), true
+			}
+			return true
+		})
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
