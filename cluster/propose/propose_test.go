@@ -28,10 +28,15 @@ func (r *panickingReplica) Usable() error {
 	return errs.New(errs.NoLeader, nil, "no leader is known")
 }
 
+// newestGate is the gate of a cluster whose members all have this version.
+type newestGate struct{ Gate }
+
+func (newestGate) Level() int { return fsm.Level }
+
 // The API recovers from a panic, so memory that stayed reserved would in the end make the node reject all writes.
 func TestPanicReleasesMemory(t *testing.T) {
 	for failures := range 2 {
-		pr := &Proposer{Config: Config{Replica: &panickingReplica{failures: failures}, Timeout: time.Minute}}
+		pr := &Proposer{Config: Config{Replica: &panickingReplica{failures: failures}, Gate: newestGate{}, Timeout: time.Minute}}
 		pr.normalBudget.limit = HeldBytesMax
 		func() {
 			defer func() {
