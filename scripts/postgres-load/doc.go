@@ -1,0 +1,30 @@
+// Command postgres-load measures how fast callers take an id from a pool and give it back, in treenode
+// and in PostgreSQL. scripts/side-by-side-postgres builds it, starts PostgreSQL, and runs it.
+//
+// treenode has three nodes with default settings, and a provider for each id below one parent. Its
+// callers are goroutines that share one Go client, and call ClaimFound and Release. PostgreSQL has a
+// primary and two standbys, a row for each id, and a partial index of the free rows. Its callers share
+// a pool of connections, and claim with one prepared UPDATE that uses FOR UPDATE SKIP LOCKED. Both
+// stores respond once a write is on two disks.
+//
+// Each pool is measured when it is 0%, 50%, 99% and 100% full, with 1 and with 64 callers. The same
+// random ids are taken in both stores. A rate counts pairs of a claim and its release. Each id that a
+// store gives out is checked against all that are held. The last 1% is claimed by 64 callers who keep
+// their ids.
+//
+// In a full pool, the rate counts refusals. treenode explains each of them and PostgreSQL does not, so
+// the verdict leaves these rows out. It is the geometric mean of the other rows' ratios.
+//
+// Every row is printed when it has been measured. A shorter table follows, for scripts/figures.
+//
+// This is a separate module, so that treenode does not depend on pgx.
+//
+// # Known limits
+//
+// The load shares the machine's CPUs with both stores.
+//
+// At 99%, a small pool has fewer free ids than callers. Refusals then take time, but do not count.
+//
+// PostgreSQL is vacuumed after each filling, so a long run may be slower. It has no failover here, and
+// no safe retry of a claim whose response was lost.
+package main
