@@ -1,5 +1,7 @@
 package machinemark
 
+import "strings"
+
 // Either of two traits marks a machine: Nova sets the first on its hosts, and this
 // project's documentation used to recommend the second.
 const (
@@ -11,4 +13,11 @@ const (
 // has a trait.
 func IsMarked(hasTrait func(name string) bool) bool {
 	return hasTrait(ComputeNode) || hasTrait(CustomHost)
+}
+
+// IsThing reports whether a resource class also occurs outside computers, as benches, addresses and
+// disks do. Such a class is no sign that its provider belongs to a machine.
+// The web page has a copy of this rule in find.js.
+func IsThing(class string) bool {
+	return strings.HasPrefix(class, "CUSTOM_") || class == "IPV4_ADDRESS" || class == "DISK_GB"
 }
