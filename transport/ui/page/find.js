@@ -12,6 +12,9 @@ const shown = 20;
 // All of it comes from one machine, unless the reader wants it otherwise.
 const machine = 'machine';
 
+// The levels of a tree that the form offers. Each stands for a trait, such as CUSTOM_RACK.
+const levels = ['rack', 'lab'];
+
 const again = 15_000; // milliseconds: a node counts its flavors no more often
 
 // asks reports whether the form requests anything.
@@ -29,15 +32,27 @@ export async function draw(place, parameters, signal) {
       return { index };
     } catch (error) {
       if (!error.code || error.status >= 500) throw error;
-      const unmarked = error.code === 'trait_not_found' && parameters.get('in_one') === 'rack' && error.value === 'rack';
-      update(answer, h('div', { class: 'trouble', role: 'alert' }, unmarked
-        ? [h('p', {}, 'No provider is marked as a rack. To mark one, such as rack-1:'), commands('treenode trait create CUSTOM_RACK', 'treenode trait add rack-1 CUSTOM_RACK')]
-        : h('p', {}, error.message)));
+      const level = parameters.get('in_one');
+      const unmarked = error.code === 'trait_not_found' && levels.includes(level) && error.value === level;
+      update(answer, h('div', { class: 'trouble', role: 'alert' }, unmarked ? levelAdvice(level) : h('p', {}, error.message)));
       return { interval: again }; // an unknown name may be created later
     }
   }, signal);
   const showOthers = async () => update(others, flavors(await names.flavors(), parameters), await unmet(signal));
   await Promise.all([asked, keep(showOthers, signal, { interval: again })]);
+}
+
+/**
+ * levelAdvice explains how to create a level that no provider has yet.
+ * @param {string} level
+ * @returns {HTMLElement[]}
+ */
+function levelAdvice(level) {
+  const trait = `CUSTOM_${level.toUpperCase()}`;
+  return [
+    h('p', {}, `No provider is marked as a ${level}. To mark one, such as ${level}-1:`),
+    commands(`treenode trait create ${trait}`, `treenode trait add ${level}-1 ${trait}`),
+  ];
 }
 
 // vocabulary has the names that the form knows. Each kind is asked for once, when it is needed.
@@ -87,7 +102,7 @@ function formOf(parameters, names) {
   field('traits', 'With traits', names.traits, { placeholder: 'any, or !TRAIT' }),
   field('aggregates', 'In aggregates', names.aggregates, { placeholder: 'any' }),
   field('below', 'Below', providers, { placeholder: 'any provider' }),
-  choice('in_one', 'On one', [['', machine], ['rack', 'rack'], ['tree', 'tree']]),
+  choice('in_one', 'On one', [['', machine], ...levels.map((level) => [level, level]), ['tree', 'tree']]),
   choice('prefer', 'Prefer', [['', 'any'], ['pack', 'the fullest'], ['spread', 'the emptiest']]),
   h('button', {}, 'Find'));
 }
@@ -171,12 +186,35 @@ const alike = (allocations) => [...Map.groupBy(allocations, (a) => JSON.stringif
 
 // remarks are what people should know of an answer: it may be on two machines, or without the
 // devices whose trait was asked for.
-function remarks({ apart, untaken = [] }) {
+function remarks({ apart, allocations, untaken = [] }) {
   return [
-    apart ? h('div', {}, h('p', {}, 'No machine is marked in ', providerLink(apart.in), `, so this result may span ${apart.branches.length} machines. To mark them:`),
-      commands(...apart.branches.map((name) => command('treenode trait add', name, 'COMPUTE_NODE')))) : '',
+    apart ? apartNote(apart, allocations.flatMap((a) => Object.keys(a.resources))) : '',
     untaken.map((u) => h('p', {}, providerLink(u.provider), ` has ${u.traits}, but this result takes nothing from it: add ${u.class}=1 if you need it.`)),
   ];
+}
+
+/**
+ * isThing reports whether a class also occurs outside computers. It must agree with machinemark.IsThing.
+ * @param {string} cls
+ * @returns {boolean}
+ */
+const isThing = (cls) => cls.startsWith('CUSTOM_') || cls === 'IPV4_ADDRESS' || cls === 'DISK_GB';
+
+/**
+ * apartNote warns that a result spans several branches of a tree. It advises the machine mark only for
+ * computers, because two things that have it never fit together.
+ * @param {{in: string, branches: string[]}} apart
+ * @param {string[]} classes the classes of the result
+ * @returns {HTMLElement}
+ */
+function apartNote(apart, classes) {
+  const count = apart.branches.length;
+  const inOne = 'To keep things in one place, choose rack or lab under "On one". The command\'s --in-one takes any trait.';
+  if (classes.every(isThing)) return h('p', {}, `This result spans ${count} branches of `, providerLink(apart.in), `. ${inOne}`);
+  const advice = classes.some(isThing) ? `${inOne} Only if all of these are computers, mark them:` : 'To mark them:';
+  return h('div', {},
+    h('p', {}, 'No machine is marked in ', providerLink(apart.in), `, so this result may span ${count} machines. ${advice}`),
+    commands(...apart.branches.map((name) => command('treenode trait add', name, 'COMPUTE_NODE'))));
 }
 
 // unmet lists what schedulers asked this node for in vain.
