@@ -1,6 +1,7 @@
 package candidates
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -10,7 +11,9 @@ import (
 // aggregate.
 const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
 
-func (p *plan) findSharing() {
+// findSharing registers the sharing providers that can supply a part of a kind and,
+// if whole is set, those that can supply all of it.
+func (p *plan) findSharing(whole bool) {
 	trait, ok := p.state.TraitNumber(sharingTrait)
 	if !ok {
 		return
@@ -24,7 +27,8 @@ func (p *plan) findSharing() {
 		s := sharingProvider{provider: provider, fits: make([]bool, len(p.kinds))}
 		fitsAny := false
 		for k := range p.kinds {
-			if p.fits(k, provider, rooms, nil) {
+			isPart := p.mayAddUp(k) && p.isSingle(provider, p.kinds[k].needs[0].class)
+			if isPart || (whole && p.fits(k, provider, rooms, nil)) {
 				s.fits[k], fitsAny = true, true
 				p.kinds[k].shared = append(p.kinds[k].shared, index)
 			}
@@ -39,6 +43,7 @@ func (p *plan) findSharing() {
 // includeAllSharing registers all sharing providers, including those with no free
 // capacity.
 func (p *plan) includeAllSharing() {
+	fitting := p.sharing
 	p.sharing, p.sharedBy = nil, nil
 	if trait, ok := p.state.TraitNumber(sharingTrait); ok {
 		p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
@@ -46,6 +51,13 @@ func (p *plan) includeAllSharing() {
 			p.addSharing(sharingProvider{provider: provider})
 			return true
 		})
+	}
+	byNumber := func(a, b sharingProvider) int { return cmp.Compare(a.provider.Number(), b.provider.Number()) }
+	for _, k := range p.kinds { // their indexes must lead to the same providers as before
+		for i, old := range k.shared {
+			index, _ := slices.BinarySearchFunc(p.sharing, fitting[old], byNumber)
+			k.shared[i] = int32(index) //nolint:gosec // provider numbers have 32 bits
+		}
 	}
 }
 

@@ -1,0 +1,42 @@
+package scheduler
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// A claim that waits for the benches of lab 1 reserves the free one there, and none of lab 2.
+func TestWaitingClaimReservesOnlyThingsThatItCouldUse(t *testing.T) {
+	const bench = "CUSTOM_BENCH"
+	together := func(c *testClaim) { c.choice.Level, c.choice.Together = "lab", true }
+	for name, options := range map[string][]option{
+		"an inherited trait": {also(bench, 2), trait("CUSTOM_LAB_1")},
+		"in one lab":         {also(bench, 2), func(c *testClaim) { c.choice.Request.InOne = "lab" }},
+		"together in a lab":  {also(bench, 1), count(2), together},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 0, 0)
+			f.apply(tree.CreateResourceClass{Class: bench}, tree.CreateTrait{Trait: "CUSTOM_LAB"}, tree.CreateProvider{UUID: num(100), Name: "site"})
+			for lab := 1; lab <= 2; lab++ {
+				labName, own := fmt.Sprint("lab-", lab), fmt.Sprint("CUSTOM_LAB_", lab)
+				f.apply(tree.CreateTrait{Trait: own}, tree.CreateProvider{UUID: num(lab), Name: labName, Parent: tree.ByName("site")},
+					tree.ChangeTraits{Provider: tree.ByName(labName), Traits: []string{"CUSTOM_LAB", own}})
+				for i := range 2 {
+					benchName := fmt.Sprint(labName, "-bench-", i)
+					f.apply(tree.CreateProvider{UUID: num(10*lab + i), Name: benchName, Parent: tree.ByName(labName)},
+						tree.SetInventories{Provider: tree.ByName(benchName), Inventories: inventory(bench, 1)})
+				}
+			}
+			f.join("short", 0, also(bench, 1), below(1), lasts(time.Hour))
+			f.join("long", 0, also(bench, 1), below(2), lasts(2*time.Hour))
+			f.want("at first", f.serve(), "short long")
+			f.join("waiting", 0, options...)
+			f.join("in lab 1", 0, also(bench, 1), below(1), lasts(5*time.Hour))
+			f.join("in lab 2", 0, also(bench, 1), below(2), lasts(5*time.Hour))
+			f.want("beside the waiting claim", f.serve(), "in lab 2")
+		})
+	}
+}
