@@ -187,6 +187,38 @@ func TestHistoryOfTruncatedRecords(t *testing.T) {
 	}
 }
 
+// A command that repeats an inventory, and changes nothing, is in no object's history.
+func TestHistoryOmitsRepeatedInventory(t *testing.T) {
+	dir, inventory := t.TempDir(), hosts(40, "host")
+	restate := []tree.Op{tree.CreateTrait{Trait: "CUSTOM_A"}}
+	for i := range 40 {
+		restate = append(restate, tree.ChangeTraits{Provider: tree.ByName(fmt.Sprintf("host%03d", i))})
+	}
+	w, m := open(t, dir), fsm.New(nil)
+	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, fsm.Level)); err != nil {
+		t.Fatal(err)
+	}
+	for i, ops := range [][]tree.Op{{inventory}, {inventory}, restate, {tree.RemoveProvider{Provider: tree.ByName("host039")}}} {
+		command, err := fsm.Command{RequestID: tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70, byte(i)}, Txn: tree.Txn{Ops: ops}}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := Entry{Index: uint64(2 + i), Term: 1, Data: fsm.EncodeOrigins(1e15, [][]byte{command}, []*fsm.Origin{{User: "sync", Client: "192.0.2.1"}})}
+		if e.Results, err = m.Apply(e.Index, e.Data); err != nil || e.Results[0].Refused != nil {
+			t.Fatalf("Apply(%s) = %+v, %v; want success", ops[0].Kind(), e.Results, err)
+		}
+		if err := w.Add(e); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.close()
+	for name, want := range map[string]string{"host001": "2 created", "host039": "5 removed 2 created", "nothing": ""} {
+		if got := historySummary(t, dir, HistoryQuery{Names: []string{name}, Limit: 9}); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
 // Lines from the first release have no values, and name objects only as the
 // commands did.
 func TestHistoryOfReleasedLines(t *testing.T) {

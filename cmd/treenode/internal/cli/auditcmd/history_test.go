@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
@@ -42,6 +43,16 @@ func TestSubjectChangesFirst(t *testing.T) {
 		}
 		if have := subjectChangesFirst(of, resolved, changes); len(have) != len(changes) || have[0] != last || have[1] != changes[0] {
 			t.Errorf("subject %s: got %v, want all %d changes, starting with %v and %v", of, have, len(changes), last, changes[0])
+		}
+	}
+}
+
+// If older records were not read, nothing shows that a name has never existed.
+func TestUnknownSubjectIsNotDeniedBeforeTheLastPage(t *testing.T) {
+	for next, denies := range map[string]bool{"": true, "more": false} {
+		h := &wire.History{KnownSince: time.Unix(1, 0), Next: next, Records: []wire.AuditRecord{{Kind: "change"}}}
+		if got := absenceText("host-1", h, time.Time{}); strings.Contains(got, "has existed since") != denies {
+			t.Errorf("next = %q: got %q, want a denial: %t", next, got, denies)
 		}
 	}
 }
