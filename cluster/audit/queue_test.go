@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -58,4 +60,47 @@ func TestSyncWaitsForASlowWriter(t *testing.T) {
 			t.Errorf("Sync returned %v, want success although the queue takes longer than Stall", err)
 		}
 	})
+}
+
+// Computing the lines of a large change is no stall, but a disk that hangs afterwards is
+// noticed within Stall. That holds for a caller of Sync, and for one that finds the queue full.
+func TestLongComputationIsNoStall(t *testing.T) {
+	const computing = 7 * testTimeout / 2
+	for _, entries := range []uint64{1, maxQueue + 2} {
+		for _, hangs := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				disk := make(chan struct{})
+				w := open(t, t.TempDir(), func(o *Options) {
+					o.Failed = func(error) {}
+					o.Cluster = func() string {
+						if hangs {
+							<-disk
+						}
+						return "c1"
+					}
+				})
+				w.records = func(e *Entry) ([]Record, error) {
+					if e.Index == 1 {
+						time.Sleep(computing)
+					}
+					return e.Records()
+				}
+				start := time.Now()
+				var err error
+				for i := uint64(1); i <= entries && err == nil; i++ {
+					err = w.Add(testEntry(t, i, 1))
+				}
+				err = cmp.Or(err, w.Sync(entries))
+				wantErr, wantTime := error(nil), computing
+				if hangs {
+					wantErr, wantTime = errStalled, computing+testTimeout
+				}
+				if took := time.Since(start); !errors.Is(err, wantErr) || took != wantTime {
+					t.Errorf("%d entries, hangs = %t: got %v after %v, want %v after %v", entries, hangs, err, took, wantErr, wantTime)
+				}
+				close(disk)
+				_ = w.Close() // it repeats the error
+			})
+		}
+	}
 }
