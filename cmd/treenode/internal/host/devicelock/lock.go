@@ -124,6 +124,8 @@ func tryLock(descriptor int, device Device) (bool, error) {
 		return false, err
 	case !device.shared():
 		return true, nil
+	case device == JobMark:
+		recordParent(descriptor)
 	}
 	if alone, err := lockTurn(descriptor, device); err != nil || !alone {
 		return false, err
