@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/holdrule"
 )
 
 // claimOf returns a claim of project p for one unit of a class of each provider.
@@ -99,7 +100,7 @@ func TestReservationOutlastsBackfillInItsRound(t *testing.T) {
 
 // Claims of locks need not wait for a new leader to rebuild its queue, so a GPU must not pass as a part of one.
 func TestClaimWithAGPUIsNoLock(t *testing.T) {
-	lock, card := claimOf(1, lockClass, "lock"), claimOf(2, gpu, "card")
+	lock, card := claimOf(1, holdrule.LockClass, "lock"), claimOf(2, gpu, "card")
 	both := tree.Claim{Consumers: slices.Concat(lock.Consumers, card.Consumers, lock.Consumers)}
 	for name, test := range map[string]struct {
 		ops  []tree.Op
@@ -116,7 +117,7 @@ func TestClaimWithAGPUIsNoLock(t *testing.T) {
 	}
 	f := newFarm(t, 0, 0)
 	for gpus, want := range []bool{true, false} {
-		if got := NewClaim(&f.newClaim("", int64(gpus), also(lockClass, 1)).choice).IsLock(); got != want {
+		if got := NewClaim(&f.newClaim("", int64(gpus), also(holdrule.LockClass, 1)).choice).IsLock(); got != want {
 			t.Errorf("a lock with %d GPUs: IsLock() = %t, want %t", gpus, got, want)
 		}
 	}

@@ -6,15 +6,14 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/holdrule"
 )
-
-const lockClass = "CUSTOM_LOCK"
 
 func newRigWithLock(t *testing.T) *rig {
 	r := newRig(t)
 	unit := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
-	r.apply(tree.CreateResourceClass{Class: lockClass}, tree.CreateProvider{UUID: tree.UUID{3}, Name: "lock"},
-		tree.SetInventories{Provider: tree.ByName("lock"), Inventories: []tree.InventoryOf{{Class: lockClass, Inventory: unit}}})
+	r.apply(tree.CreateResourceClass{Class: holdrule.LockClass}, tree.CreateProvider{UUID: tree.UUID{3}, Name: "lock"},
+		tree.SetInventories{Provider: tree.ByName("lock"), Inventories: []tree.InventoryOf{{Class: holdrule.LockClass, Inventory: unit}}})
 	return r
 }
 
@@ -22,10 +21,10 @@ func TestNewLeaderServesOnlyLocksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRigWithLock(t)
 		r.elect()
-		for _, a := range []tree.AllocationOf{{Provider: tree.ByName("lock"), Class: lockClass, Amount: 1}, {Provider: tree.ByName("gpu0"), Class: "PGPU", Amount: 1}} {
+		for _, a := range []tree.AllocationOf{{Provider: tree.ByName("lock"), Class: holdrule.LockClass, Amount: 1}, {Provider: tree.ByName("gpu0"), Class: "PGPU", Amount: 1}} {
 			claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{9}, Allocations: []tree.AllocationOf{a}}}}
 			_, err := r.queue.Admit(t.Context(), tree.Txn{Ops: []tree.Op{claim}}, false)
-			if (err == nil) != (a.Class == lockClass) {
+			if (err == nil) != (a.Class == holdrule.LockClass) {
 				t.Errorf("a transaction that claims %s: got the error %v, want one unless it claims a lock", a.Class, err)
 			}
 		}

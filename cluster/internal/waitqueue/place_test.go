@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/holdrule"
 	"github.com/treenode/treenode/internal/jobid"
 )
 
@@ -107,7 +108,7 @@ func (v *visitor) poll() bool {
 			wanted = candidates.Resource{Class: "VCPU", Amount: v.cpus}
 		}
 		if !v.lock.IsZero() {
-			wanted = candidates.Resource{Class: lockClass, Amount: 1}
+			wanted = candidates.Resource{Class: holdrule.LockClass, Amount: 1}
 		}
 		consumer := id
 		if v.job != "" {

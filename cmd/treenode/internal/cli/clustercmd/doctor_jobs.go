@@ -6,12 +6,10 @@ import (
 	"iter"
 	"time"
 
+	"github.com/treenode/treenode/internal/holdrule"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
 )
-
-// stuckAfter is how long a job may outlast its end and its grace period. The queue then stops counting on that end.
-const stuckAfter = time.Minute
 
 // checkStuckJobs names the jobs that should have stopped by the cluster's time now, but still renew their claims. It
 // stops at an error, because some roles may not list holds, and other checks report a failing cluster.
@@ -21,7 +19,7 @@ func checkStuckJobs(holds iter.Seq2[wire.Hold, error], now time.Time, f *finding
 			continue
 		}
 		late := now.Sub(*h.Until) - time.Duration(h.GraceSeconds+h.UncertainSeconds)*time.Second
-		if late <= stuckAfter {
+		if late <= holdrule.StuckAfter {
 			continue
 		}
 		details := cmp.Or(h.Details, &wire.ConsumerDetails{})
