@@ -74,8 +74,9 @@
 //     job whose name is taken is listed without a name until it starts.
 //   - SIGTERM to the process group, as from a script's "kill 0", does not count as a shutdown.
 //   - A job can't resume a claim on a provider that has been removed.
-//   - A claim that is made again after a restore records neither backfill nor an outer job. A job that waits in the
-//     backup, but now runs, is listed as canceled if its user is removed just after the restore.
+//   - A claim that is made again after a restore records neither backfill nor an outer job, and forecasts ignore its grace
+//     period until that begins. A job that waits in the backup, but now runs, is listed as canceled if its user is
+//     removed just after the restore.
 //   - A job that is canceled while disconnected can miss that and claim again, after a restore or if it began over seven
 //     days ago. "claim release" stops it. An election can make the cluster forget the cancellation of an absent waiting job
 //     of "treenode run".
