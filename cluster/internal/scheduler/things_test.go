@@ -40,3 +40,28 @@ func TestWaitingClaimReservesOnlyThingsThatItCouldUse(t *testing.T) {
 		})
 	}
 }
+
+// Whichever shared id becomes free is reserved, also if each is a root. Otherwise claims for one id would take them for ever.
+func TestWaitingClaimReservesAnySharedID(t *testing.T) {
+	const vlan = "CUSTOM_VLAN"
+	for name, options := range map[string][]option{"two ids": {also(vlan, 2)}, "two consumers": {also(vlan, 1), count(2)}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 0, 0)
+			f.apply(tree.CreateResourceClass{Class: vlan})
+			for i := range 4 {
+				id := tree.ByUUID(num(1 + i))
+				f.apply(tree.CreateProvider{UUID: num(1 + i), Name: fmt.Sprint("vlan-", i)}, tree.SetInventories{Provider: id, Inventories: inventory(vlan, 1)},
+					tree.ChangeTraits{Provider: id, Traits: []string{sharingTrait}}, tree.ChangeAggregates{Provider: id, Aggregates: []tree.UUID{num(100)}})
+				f.join(fmt.Sprint("holder-", i), 0, also(vlan, 1))
+			}
+			f.serve()
+			f.join("large", 0, options...)
+			f.join("small", 0, also(vlan, 1))
+			f.want("in a full pool", f.serve(), "")
+			f.release("holder-3")
+			f.want("with one free id", f.serve(), "")
+			f.release("holder-2")
+			f.want("with two free ids", f.serve(), "large")
+		})
+	}
+}
