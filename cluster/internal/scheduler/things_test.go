@@ -65,3 +65,16 @@ func TestWaitingClaimReservesAnySharedID(t *testing.T) {
 		})
 	}
 }
+
+func TestClaimThatDoesNotWaitGetsNoPlanInAFullPool(t *testing.T) {
+	const vlan = "CUSTOM_VLAN"
+	f := newFarm(t, 0, 0)
+	f.apply(tree.CreateResourceClass{Class: vlan}, tree.CreateProvider{UUID: num(1), Name: "vlans"},
+		tree.SetInventories{Provider: tree.ByName("vlans"), Inventories: inventory(vlan, 2)})
+	f.join("holder", 0, also(vlan, 1))
+	f.join("too large", 0, also(vlan, 2)).Transient = true
+	f.join("waiting", 0, also(vlan, 2))
+	f.join("behind a reservation", 0, also(vlan, 1)).Transient = true
+	f.want("at first", f.serve(), "holder")
+	f.want("once the holder's claim is applied", f.serve(), "-too large")
+}
