@@ -19,12 +19,16 @@ const (
 	quickSearchTimeout = 20 * time.Millisecond
 	// slowRequestMemory is how long the repetitions of a slow request go straight to the slow queue.
 	slowRequestMemory = time.Second
+	// maxSlowConflicts is the number of choices on the slow queue that other claims may overtake, before the request
+	// returns to the main queue. Fast claims in the same pool would otherwise overtake it for ever.
+	maxSlowConflicts = 2
 )
 
 // A searcher runs the searches of one queue. A search ends when its caller leaves. On the main queue it also ends if it
 // is slow, and its request moves to a separate queue, so that it does not delay fast ones.
 type searcher struct {
 	slowQueue chan<- *chooseRequest // nil for the slow queue's own searcher
+	mainQueue chan<- *chooseRequest // nil for the main queue's own searcher
 
 	lastSlow   *candidates.Choice // of the last search that exceeded the limits
 	lastSlowAt time.Time
@@ -33,9 +37,12 @@ type searcher struct {
 // search is Question.On within the queue's limits. It returns candidates.ErrTooHard if it has ended early.
 func (s *searcher) search(req *chooseRequest, view *fsm.View, state *tree.State, at tree.Time, chooser *candidates.Chooser) (Chosen, error) {
 	q := *req.question // the caller may still use the original
+	q.Choice.Request.Stop = req.ctx.Err
 	if s.slowQueue == nil {
-		q.Choice.Request.Stop = req.ctx.Err
 		return q.On(view, state, at, 0, chooser)
+	}
+	if req.returned {
+		return q.On(view, state, at, quickSearchSteps, chooser)
 	}
 	start := time.Now()
 	if start.Sub(s.lastSlowAt) < slowRequestMemory && sameSearch(s.lastSlow, &req.question.Choice) {
@@ -52,6 +59,21 @@ func (s *searcher) search(req *chooseRequest, view *fsm.View, state *tree.State,
 		s.lastSlow, s.lastSlowAt = new(req.question.Choice), time.Now()
 	}
 	return chosen, err
+}
+
+// returnToMainQueue moves a request that other claims keep overtaking from the slow queue, and reports whether it has.
+// That happens once for each request. Only the steps of its search are then limited, and not its time.
+func (s *searcher) returnToMainQueue(req *chooseRequest) bool {
+	if s.mainQueue == nil || req.attempts < maxSlowConflicts || req.returned {
+		return false
+	}
+	req.returned = true
+	select {
+	case s.mainQueue <- req:
+		return true
+	default:
+		return false
+	}
 }
 
 // sameSearch reports whether two choices need the same work.

@@ -38,6 +38,11 @@ func (c delayingContext) Err() error {
 // searchPool lets s search a pool of ten ids for a number of consumers.
 func searchPool(ctx context.Context, t *testing.T, s *searcher, consumers int) error {
 	t.Helper()
+	return searchPoolFor(t, s, &chooseRequest{ctx: ctx}, consumers)
+}
+
+func searchPoolFor(t *testing.T, s *searcher, req *chooseRequest, consumers int) error {
+	t.Helper()
 	ops := []tree.Op{tree.CreateProvider{UUID: tree.UUID{1}, Name: "pool"}}
 	for i := range byte(10) {
 		name := fmt.Sprint("id-", i)
@@ -55,7 +60,8 @@ func searchPool(ctx context.Context, t *testing.T, s *searcher, consumers int) e
 	for i := range byte(consumers) {
 		q.Choice.Consumers = append(q.Choice.Consumers, tree.ConsumerClaim{Consumer: tree.UUID{3, i}, Project: "p", User: "u"})
 	}
-	chosen, err := s.search(&chooseRequest{ctx: ctx, question: q}, fsm.New(nil).View(), state, 2, new(candidates.Chooser))
+	req.question = q
+	chosen, err := s.search(req, fsm.New(nil).View(), state, 2, new(candidates.Chooser))
 	if chosen.Answer != nil {
 		t.Fatalf("got the result %+v, want a choice or an error", chosen.Answer)
 	}
@@ -94,6 +100,23 @@ func TestSearchEndsWithItsCaller(t *testing.T) {
 			if err := searchPool(t.Context(), t, s, 10); err != nil {
 				t.Errorf("%s queue: the next caller got %v, want no error", name, err)
 			}
+		}
+	})
+}
+
+// Fast claims take the id that a slow search has chosen, for as long as it runs beside them.
+func TestOvertakenRequestReturnsToMainQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		main := make(chan *chooseRequest, 2)
+		slow, quick := &searcher{mainQueue: main}, &searcher{slowQueue: make(chan *chooseRequest)}
+		req := &chooseRequest{ctx: delayingContext{t.Context(), quickSearchTimeout}}
+		for ; req.attempts < maxChooseAttempts; req.attempts++ {
+			if got, want := slow.returnToMainQueue(req), req.attempts == maxSlowConflicts; got != want {
+				t.Errorf("after %d conflicts: got returned = %t, want %t", req.attempts, got, want)
+			}
+		}
+		if err := searchPoolFor(t, quick, <-main, 10); err != nil {
+			t.Errorf("on the main queue: got %v, want a choice, although the search is slow", err)
 		}
 	})
 }
