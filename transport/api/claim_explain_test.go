@@ -13,22 +13,32 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// formerLimitNode rejects a waiting claim for a longest duration that its state no longer has.
-type formerLimitNode struct {
+// rejectingQueueNode rejects a waiting claim for a reason that its state does not show.
+type rejectingQueueNode struct {
 	*storetest.Node
 	rejection *tree.Error
 }
 
-func (n formerLimitNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+func (n rejectingQueueNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
 	return fsm.Result{Refused: n.rejection}, nil, nil
 }
 
 func TestRejectionForADurationKeepsItsReason(t *testing.T) {
 	l := newStoredLab(t)
 	rejection := &tree.Error{Code: tree.CodeLimitExceeded, Limit: &tree.BeyondLimit{User: "ann", Class: tree.DurationClass, Limit: 60}}
-	l.reconfigure(formerLimitNode{l.node, rejection}, Config{})
+	l.reconfigure(rejectingQueueNode{l.node, rejection}, Config{})
 	const tooLarge = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
 	if got, want := l.want(409, "ann", "POST /v1/claims", tooLarge), "limit_exceeded"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// The queue has refused the claim because of a choice that is not committed yet.
+func TestRefusalWithoutAWaitIsFinal(t *testing.T) {
+	l := newStoredLab(t)
+	l.reconfigure(rejectingQueueNode{l.node, &tree.Error{Code: tree.CodeCapacityExceeded}}, Config{})
+	const fits = `{"find": {"question": {"groups": [{"resources": {"VCPU": 1}}]}, "lease_seconds": 30, "ticket": "new"}}`
+	if got, want := l.want(409, "ann", "POST /v1/claims", fits), "nothing_fits"; !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
