@@ -14,7 +14,7 @@ import (
 func TestLinesAndFileNamesAreFlushed(t *testing.T) {
 	dir := t.TempDir()
 	// The test does the work of the writing goroutine, because syscalltest observes only one goroutine.
-	w := &Writer{dir: dir, index: newIndexer(dir), records: (*Entry).Records, o: Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1 << 20, Files: 2}}
+	w := &Writer{dir: dir, index: newIndexer(dir), records: (*Entry).Records, encode: appendLine, o: Options{Node: "n1", Cluster: func() string { return "c1" }, FileBytes: 1 << 20, Files: 2}}
 	t.Cleanup(func() { _ = w.file.Close() })
 	wantFlushes := func(step string, items []item, want ...string) {
 		t.Helper()

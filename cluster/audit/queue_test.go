@@ -104,3 +104,29 @@ func TestLongComputationIsNoStall(t *testing.T) {
 		}
 	}
 }
+
+// A large change has further lines, whose encoding needs no disk either.
+func TestLongEncodingIsNoStall(t *testing.T) {
+	const encoding = 7 * testTimeout / 2
+	synctest.Test(t, func(t *testing.T) {
+		w := open(t, t.TempDir(), func(o *Options) { o.Failed = func(error) {} })
+		w.records = func(e *Entry) ([]Record, error) {
+			records, err := e.Records()
+			for i := range records { // such a line is always followed by a further one
+				records[i].Ops, records[i].MoreChanges = []string{tree.Release{}.Kind()}, 1
+			}
+			return records, err
+		}
+		w.encode = func(b []byte, prev lineHash, r *Record) ([]byte, lineHash, error) {
+			if r.Kind == more {
+				time.Sleep(encoding)
+			}
+			return appendLine(b, prev, r)
+		}
+		start := time.Now()
+		err := errors.Join(w.Add(testEntry(t, 1, 1)), w.Sync(1), w.Close())
+		if took := time.Since(start); err != nil || took != encoding {
+			t.Errorf("got %v after %v, want no error after %v", err, took, encoding)
+		}
+	})
+}
