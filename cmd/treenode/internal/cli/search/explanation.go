@@ -42,7 +42,7 @@ func PrintExplanation(out io.Writer, e wire.Explanation, unit string) error {
 			fmt.Fprintf(&b, "  %s instead of %d%s: %s\n", treeview.Printable(amountText(c, c.Lower)), c.Amount, treeview.Printable(groupSuffix(c)), phrase.Count(c.LowerTrees, unit))
 		}
 		if c.Without > 0 {
-			fmt.Fprintf(&b, "  without %s: %s\n", treeview.Printable(conditionText(c)), phrase.Count(c.Without, unit))
+			fmt.Fprintf(&b, "  %s: %s\n", treeview.Printable(removalText(c)), phrase.Count(c.Without, unit))
 		}
 	}
 	if e.Elsewhere > 0 {
@@ -124,6 +124,19 @@ func conditionText(c wire.Condition) string {
 		text = "all of it together"
 	}
 	return text + groupSuffix(c)
+}
+
+// removalText describes the removal of a condition from a request, without a double negative.
+func removalText(c wire.Condition) string {
+	switch c.Kind {
+	case "forbidden_traits":
+		return "allowing trait " + c.Detail + groupSuffix(c)
+	case "forbidden_aggregates":
+		return "allowing aggregate " + c.Detail + groupSuffix(c)
+	case "gpu_not_mig":
+		return "allowing MIG instances" + groupSuffix(c)
+	}
+	return "without " + conditionText(c)
 }
 
 // shortfallText describes why a provider fails a condition.
