@@ -13,4 +13,5 @@
 // because a new file would be a second lock.
 //
 // Known limits: locks are a convention. They do not stop a program that takes none.
+// A lock that only orphans hold has no owner, so their job counts as gone, and may be continued on other devices.
 package devicelock
