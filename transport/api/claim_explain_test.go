@@ -38,8 +38,11 @@ func TestRefusalWithoutAWaitIsFinal(t *testing.T) {
 	l := newStoredLab(t)
 	l.reconfigure(rejectingQueueNode{l.node, &tree.Error{Code: tree.CodeCapacityExceeded}}, Config{})
 	const fits = `{"find": {"question": {"groups": [{"resources": {"VCPU": 1}}]}, "lease_seconds": 30, "ticket": "new"}}`
-	if got, want := l.want(409, "ann", "POST /v1/claims", fits), "nothing_fits"; !strings.Contains(got, want) {
-		t.Errorf("got %s, want %s", got, want)
+	got := l.want(409, "ann", "POST /v1/claims", fits)
+	for _, want := range []string{"nothing_fits", "other claims were taking"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
 
