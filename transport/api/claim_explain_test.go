@@ -39,7 +39,7 @@ func TestRefusalWithoutAWaitIsFinal(t *testing.T) {
 	l.reconfigure(rejectingQueueNode{l.node, &tree.Error{Code: tree.CodeCapacityExceeded}}, Config{})
 	const fits = `{"find": {"question": {"groups": [{"resources": {"VCPU": 1}}]}, "lease_seconds": 30, "ticket": "new"}}`
 	got := l.want(409, "ann", "POST /v1/claims", fits)
-	for _, want := range []string{"nothing_fits", "other claims were taking"} {
+	for _, want := range []string{"nothing_fits", "there was no room when the claim was decided"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
