@@ -135,6 +135,10 @@ func removalText(c wire.Condition) string {
 		return "allowing aggregate " + c.Detail + groupSuffix(c)
 	case "gpu_not_mig":
 		return "allowing MIG instances" + groupSuffix(c)
+	case "root_traits":
+		if trait, forbidden := strings.CutPrefix(c.Detail, "!"); forbidden {
+			return "allowing trait " + trait + " on the root"
+		}
 	}
 	return "without " + conditionText(c)
 }
