@@ -105,14 +105,14 @@ func TestLongComputationIsNoStall(t *testing.T) {
 	}
 }
 
-// A large change has further lines, whose encoding needs no disk either.
+// What does not fit into the line of a large change follows in "more" lines. Encoding them needs no disk either.
 func TestLongEncodingIsNoStall(t *testing.T) {
 	const encoding = 7 * testTimeout / 2
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, t.TempDir(), func(o *Options) { o.Failed = func(error) {} })
 		w.records = func(e *Entry) ([]Record, error) {
 			records, err := e.Records()
-			for i := range records { // such a line is always followed by a further one
+			for i := range records { // a release with omitted changes always gets a "more" line
 				records[i].Ops, records[i].MoreChanges = []string{tree.Release{}.Kind()}, 1
 			}
 			return records, err

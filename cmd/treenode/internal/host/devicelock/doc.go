@@ -13,5 +13,6 @@
 // because a new file would be a second lock.
 //
 // Known limits: locks are a convention. They do not stop a program that takes none.
-// A lock that only orphans hold has no owner, so their job counts as gone, and may be continued on other devices.
+// Once the process that took a lock has died, its job counts as gone, even if processes that inherited
+// the lock still run. The job may then be continued on other devices.
 package devicelock
