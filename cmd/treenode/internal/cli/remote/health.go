@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/diagnosis"
@@ -52,9 +53,13 @@ func checkReady(ctx context.Context, c *http.Client, url, cluster string) (wire.
 	if err != nil || json.Unmarshal(body, &ready) != nil {
 		ready.Reason = ""
 	}
-	switch {
+	// The route is public, so a node asks for a token only at another path.
+	lacksRoute := resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusUnauthorized
+	switch endpoint := strings.TrimSuffix(url, "/readyz"); {
 	case resp.StatusCode == http.StatusOK:
 		return ready, nil
+	case lacksRoute && endsInAPIOrPage(endpoint):
+		return wire.Ready{}, pathError(endpoint)
 	case ready.Reason == "":
 		return wire.Ready{}, statusError(resp.StatusCode)
 	}

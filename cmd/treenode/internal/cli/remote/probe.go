@@ -114,6 +114,8 @@ func (l ProbeResult) Cause() string {
 	switch {
 	case len(l) == 0:
 		return ""
+	case l.all(nodeProbe.hasWrongPath):
+		return l[0].err.Error()
 	case l.all(nodeProbe.failedAtProxy):
 		return "no node can be reached through the proxy " + l[0].proxy.Host
 	case !leaderless && slices.ContainsFunc(l, nodeProbe.hasOtherCluster):
