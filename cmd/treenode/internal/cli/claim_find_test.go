@@ -90,3 +90,10 @@ func TestNoRoomCountsOnlySeveralClaims(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedProviderWithGroupBlamesGroup(t *testing.T) {
+	got := fails(t, furnished(t), cmdutil.ExitUsage, "claim", "new", "node1_NUMA0:VCPU=1", "--group", "a:VCPU=1")
+	if want := "cannot be combined with --group"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

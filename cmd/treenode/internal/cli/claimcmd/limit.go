@@ -97,7 +97,7 @@ func limitSet() *cobra.Command {
 			"The command names the waiting jobs that it affects, also with --dry-run. A submitted job that no longer fits a\n" +
 			"limit waits until the limit is raised. A waiting \"treenode run\" fails.\n\n" +
 			"For users, duration=48h limits how long each expiring claim may last, counted from its start. It also\n" +
-			"limits \"claim extend\", and stops jobs of \"treenode run\".\n\n" +
+			"limits \"claim extend\". A job of \"treenode run\" is stopped when it has run for that long.\n\n" +
 			"idle=2h stops a job or timed claim whose GPUs have all done no work for that long, if a waiting job would then\n" +
 			"start sooner, and within an hour. Its owner first gets 15 minutes' notice. The owner's background jobs do not count.",
 		Example: "  treenode limit set ml PGPU=10,MEMORY_MB=2TiB\n  treenode limit set --every-user PGPU=2,duration=48h,idle=2h\n  treenode limit set --user ann PGPU=4",

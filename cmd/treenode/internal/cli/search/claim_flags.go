@@ -86,7 +86,11 @@ func (q *ClaimFlags) Given(cmd *cobra.Command, args []string) (bool, error) {
 	f := cmd.Flags()
 	if f.Changed("find") || f.Changed("group") || q.AsksForGPUs() {
 		if len(args) > 0 {
-			return true, cmdutil.Usagef("%q names a provider, and cannot be combined with --find or --gpus", args[0])
+			given := "--find or --gpus"
+			if f.Changed("group") {
+				given = "--group"
+			}
+			return true, cmdutil.Usagef("%q names a provider, and cannot be combined with %s", args[0], given)
 		}
 		return true, nil
 	}
