@@ -26,8 +26,9 @@ func Begin(path string) (*File, error) {
 	return &File{File: temp.File, temp: temp}, nil
 }
 
-// Place syncs the file and renames it to its target. If that fails, the target is
-// unchanged and the caller must still call Drop.
+// Place syncs the file, renames it to its target, and syncs the directory. After an
+// error, the caller must still call Drop. The target is then unchanged, unless only the
+// directory's sync has failed: in that case it is replaced, but a crash may undo that.
 func (f *File) Place() error {
 	if err := f.temp.Commit(); err != nil {
 		return err

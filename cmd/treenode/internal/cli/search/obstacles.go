@@ -100,8 +100,9 @@ func confinedTo(roles []string, role string) bool {
 	return has(role) && !has("admin") && !has("service")
 }
 
-// userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. Only
-// the role user always claims under the caller's name, so callers with other or wider roles get none.
+// userLimitNotes returns a line for each of the caller's limits that a claim of c would exceed. It returns
+// nil unless the caller is confined to the role user. Other callers can claim under another user's name,
+// so their own limits may not apply.
 func userLimitNotes(ctx context.Context, s *session.Session, caller client.Identity, c wire.Candidate) []string {
 	ctx, cancel := context.WithTimeout(ctx, obstaclesTimeout)
 	defer cancel()
