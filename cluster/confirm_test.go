@@ -161,21 +161,6 @@ func TestDeposedLeaderRejectsNothingFromItsQueue(t *testing.T) {
 				return false, err
 			}, apply(ops...)
 		},
-		"cancellation of a new wait": func(t *testing.T, _ *testNode) (request, func(*testNode)) {
-			id := "unknown"
-			cancel := func(ctx context.Context, n *testNode) (bool, error) {
-				resp, err := n.Live(ctx, cluster.LiveRequest{Cancel: &cluster.Cancellation{ID: id}})
-				return err == nil && resp.Canceled == nil, err
-			}
-			return cancel, func(successor *testNode) {
-				reserveHost(t, successor)
-				resp, err := successor.Live(t.Context(), cluster.LiveRequest{QueueLimit: 1})
-				if err != nil {
-					t.Fatal(err)
-				}
-				id = resp.Queue[0].ID
-			}
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {

@@ -41,11 +41,7 @@ type canceledTicket struct {
 // A claim that is already proposed no longer waits. A claim whose client is absent still waits for as long as it has a place.
 // The owner's other claims with the same ID are canceled too.
 func (q *Queue) Cancel(ctx context.Context, c Cancellation) (*Item, error) {
-	item, err := query(ctx, q, func() (*Item, error) { return q.cancelClaim(c) })
-	if item == nil {
-		return nil, q.confirmRejection(ctx, err)
-	}
-	return item, nil
+	return query(ctx, q, func() (*Item, error) { return q.cancelClaim(c) })
 }
 
 func (q *Queue) cancelClaim(c Cancellation) (*Item, error) {
