@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -70,3 +71,15 @@ func checkReady(ctx context.Context, c *http.Client, url, cluster string) (wire.
 type statusError int
 
 func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
+
+// pathError is an endpoint that ends in /v1 or /ui, and at which no node responds.
+type pathError string
+
+func (e pathError) Error() string {
+	return fmt.Sprintf("the endpoint %s is not a node's address; remove /%s from its end", string(e), path.Base(string(e)))
+}
+
+func endsInAPIOrPage(endpoint string) bool {
+	endpoint = strings.TrimRight(endpoint, "/")
+	return strings.HasSuffix(endpoint, "/v1") || strings.HasSuffix(endpoint, "/ui")
+}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -87,6 +88,8 @@ func (l nodeProbe) refused() bool { return l.proxy == nil && errors.Is(l.err, sy
 
 func (l nodeProbe) hasOtherCluster() bool { return errors.Is(l.err, errOtherCluster) }
 
+func (l nodeProbe) hasWrongPath() bool { return errors.As(l.err, new(pathError)) }
+
 // all reports whether there are probes, and f is true for each.
 func (l ProbeResult) all(f func(nodeProbe) bool) bool {
 	return len(l) > 0 && !slices.ContainsFunc(l, func(n nodeProbe) bool { return !f(n) })
@@ -152,4 +155,23 @@ func (l ProbeResult) Details() string {
 		fmt.Fprintf(&b, "\n  %s: %s", n.endpoint, treeview.Printable(why))
 	}
 	return b.String()
+}
+
+// WrongPath returns the cause of err if that is an endpoint that ends in /v1 or /ui, and otherwise "".
+// Such an endpoint cannot be rejected in advance, because a proxy may serve a node below any path.
+func (c *Conn) WrongPath(err error) string {
+	if err == nil || !slices.ContainsFunc(c.Addresses, endsInAPIOrPage) {
+		return ""
+	}
+	probes := c.Probe(c.Cmd.Context())
+	i := slices.IndexFunc(probes, nodeProbe.hasWrongPath)
+	code := client.CodeOf(err)
+	lacksRoute := code == wire.CodeNotFound || code == wire.CodeMethodNotAllowed
+	// Commands reword some errors, and a proxy may hide only /readyz. So the path is blamed for an error with
+	// another code only if nothing suggests that a node has been reached.
+	reachedNone := probes.all(nodeProbe.hasWrongPath) && c.Index() == 0 && !client.IsUnknown(err)
+	if i < 0 || (!lacksRoute && !reachedNone) {
+		return ""
+	}
+	return probes[i].err.Error()
 }
