@@ -31,10 +31,17 @@ func (c *readCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestNamesDoNotListALargeStore(t *testing.T) {
 	t.Parallel()
-	const wanted = MaxIndividual + 1
-	for _, c := range []struct{ providers, wantPages, wantFetches int }{
-		{providers: 100, wantPages: 1},
-		{providers: 5000, wantPages: 2, wantFetches: wanted},
+	const few, many = MaxIndividual + 1, 2 * maxFetches
+	// The wanted providers are the last ones, and are the children of "host".
+	for name, c := range map[string]struct {
+		providers, wanted      int
+		top                    string
+		wantPages, wantFetches int
+	}{
+		"small store":                  {providers: 100, wanted: few, wantPages: 1},
+		"large store":                  {providers: 5000, wanted: few, wantPages: 1, wantFetches: few},
+		"many, in one subtree":         {providers: 5000, wanted: many, top: "host", wantFetches: 1},
+		"too many to fetch one by one": {providers: 12_500, wanted: many, wantPages: 13},
 	} {
 		counter := &readCounter{store: clienttest.New(t)}
 		api, err := client.New([]string{counter.store.URL}, client.WithHTTPClient(&http.Client{Transport: counter}))
@@ -42,26 +49,29 @@ func TestNamesDoNotListALargeStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(api.Close)
-		var providers []client.PopulateProvider
+		providers := []client.PopulateProvider{{Name: "host"}}
 		var uuids []string
 		for i := range c.providers {
-			uuids = append(uuids, uuid.NewString())
-			providers = append(providers, client.PopulateProvider{UUID: uuids[i], Name: fmt.Sprint("p", i)})
+			p := client.PopulateProvider{UUID: uuid.NewString(), Name: fmt.Sprint("p", i)}
+			if i >= c.providers-c.wanted {
+				p.Parent = "host"
+				uuids = append(uuids, p.UUID)
+			}
+			providers = append(providers, p)
 		}
 		if _, err := api.Populate(t.Context(), providers...); err != nil {
 			t.Fatal(err)
 		}
 
-		first := c.providers - wanted
-		names := Names(t.Context(), api, nil, uuids[first:]...)
-		for _, p := range providers[first:] {
+		names := NamesBelow(t.Context(), api, c.top, uuids...)
+		for _, p := range providers[len(providers)-c.wanted:] {
 			if got := names.Name(p.UUID); got != p.Name {
-				t.Errorf("%d providers: got the name %q, want %q", c.providers, got, p.Name)
+				t.Errorf("%s: got the name %q, want %q", name, got, p.Name)
 			}
 		}
 		pages, fetches := int(counter.pages.Load()), int(counter.fetches.Load())
 		if pages != c.wantPages || fetches != c.wantFetches {
-			t.Errorf("%d providers: got %d pages and %d single reads, want %d and %d", c.providers, pages, fetches, c.wantPages, c.wantFetches)
+			t.Errorf("%s: got %d pages and %d single reads, want %d and %d", name, pages, fetches, c.wantPages, c.wantFetches)
 		}
 	}
 }
