@@ -24,6 +24,14 @@ func TestEndpointWithPathIsNamedAsTheCause(t *testing.T) {
 	}
 }
 
+func TestOneEndpointWithPathAmongOthers(t *testing.T) {
+	n := furnished(t)
+	_, errs, _ := run(t, "", "status", "--endpoint", n.URL+"/v1,"+n.URL)
+	if want := "remove /v1 from its end"; !strings.Contains(errs, want) {
+		t.Errorf("got %q, want %q", errs, want)
+	}
+}
+
 // A proxy may serve a node below /v1, and need not pass on /readyz.
 func TestWorkingEndpointWithPathIsNotBlamed(t *testing.T) {
 	routes := http.NewServeMux()
@@ -36,5 +44,9 @@ func TestWorkingEndpointWithPathIsNotBlamed(t *testing.T) {
 	_, errs, _ := run(t, "", "provider", "show", "missing", "--endpoint", proxy.URL+"/v1")
 	if want := "provider_not_found"; !strings.Contains(errs, want) {
 		t.Errorf("got %q, want %q", errs, want)
+	}
+	_, errs, _ = run(t, "", "find", "VCPU=x", "--endpoint", proxy.URL+"/v1")
+	if want := "VCPU"; !strings.Contains(errs, want) {
+		t.Errorf("got %q, want the error in the amount of %s", errs, want)
 	}
 }

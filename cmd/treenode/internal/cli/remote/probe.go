@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -160,7 +161,7 @@ func (l ProbeResult) Details() string {
 // WrongPath returns the cause of err if that is an endpoint that ends in /v1 or /ui, and otherwise "".
 // Such an endpoint cannot be rejected in advance, because a proxy may serve a node below any path.
 func (c *Conn) WrongPath(err error) string {
-	if err == nil || !slices.ContainsFunc(c.Addresses, endsInAPIOrPage) {
+	if err == nil || cmdutil.ExitCode(err) == cmdutil.ExitUsage || !slices.ContainsFunc(c.Addresses, endsInAPIOrPage) {
 		return ""
 	}
 	probes := c.Probe(c.Cmd.Context())
@@ -169,7 +170,7 @@ func (c *Conn) WrongPath(err error) string {
 	lacksRoute := code == wire.CodeNotFound || code == wire.CodeMethodNotAllowed
 	// Commands reword some errors, and a proxy may hide only /readyz. So the path is blamed for an error with
 	// another code only if nothing suggests that a node has been reached.
-	reachedNone := probes.all(nodeProbe.hasWrongPath) && c.Index() == 0 && !client.IsUnknown(err)
+	reachedNone := probes.Cause() != "" && c.Index() == 0 && !client.IsUnknown(err)
 	if i < 0 || (!lacksRoute && !reachedNone) {
 		return ""
 	}
