@@ -3,6 +3,7 @@ package lookup
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,7 +14,7 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 )
 
-// readCounter counts the pages of providers and the single providers that a client requests.
+// readCounter counts the lists of providers and the single providers that a client requests. A subtree is one page.
 type readCounter struct {
 	store          *clienttest.Store
 	pages, fetches atomic.Int64
@@ -22,6 +23,8 @@ type readCounter struct {
 func (c *readCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case r.URL.Path == "/v1/providers":
+		c.pages.Add(1)
+	case strings.HasSuffix(r.URL.Path, "/subtree"):
 		c.pages.Add(1)
 	case strings.HasPrefix(r.URL.Path, "/v1/providers/"):
 		c.fetches.Add(1)
@@ -35,12 +38,14 @@ func TestNamesDoNotListALargeStore(t *testing.T) {
 	// The wanted providers are the last ones, and are the children of "host".
 	for name, c := range map[string]struct {
 		providers, wanted      int
+		claims                 int // on each wanted provider, if more than one
 		top                    string
 		wantPages, wantFetches int
 	}{
+		"one provider, many claims":    {providers: 100, wanted: 1, claims: few, top: "host", wantFetches: 1},
 		"small store":                  {providers: 100, wanted: few, wantPages: 1},
 		"large store":                  {providers: 5000, wanted: few, wantPages: 1, wantFetches: few},
-		"many, in one subtree":         {providers: 5000, wanted: many, top: "host", wantFetches: 1},
+		"many, in one subtree":         {providers: 5000, wanted: many, top: "host", wantPages: 1},
 		"too many to fetch one by one": {providers: 12_500, wanted: many, wantPages: 13},
 	} {
 		counter := &readCounter{store: clienttest.New(t)}
@@ -63,7 +68,7 @@ func TestNamesDoNotListALargeStore(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		names := NamesBelow(t.Context(), api, c.top, uuids...)
+		names := NamesBelow(t.Context(), api, c.top, slices.Repeat(uuids, max(1, c.claims))...)
 		for _, p := range providers[len(providers)-c.wanted:] {
 			if got := names.Name(p.UUID); got != p.Name {
 				t.Errorf("%s: got the name %q, want %q", name, got, p.Name)
