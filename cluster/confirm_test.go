@@ -15,23 +15,19 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// startWithLastingLeader starts three nodes, and waits until the leader serves its queue. If that leader is cut off, it
-// counts itself the leader for another minute, as it would during a pause.
+// startWithLastingLeader starts three nodes, and waits until a leader with a long lease serves its queue.
 func startWithLastingLeader(t *testing.T) (nodes []*testNode, leader *testNode) {
 	t.Helper()
 	nodes = start(t, 3, nil)
 	awaitOwnHolds(t, nodes)
 	leader = nodes[0]
-	leader.config.Timing = cluster.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute, Commit: 10 * time.Millisecond}
-	leader.reopen()
-	leader.awaitReady()
-	handOver(leader, leader.config.NodeID)
+	leader.leadWithLongLease()
 	awaitQueue(t, nodes)
 	return nodes, leader
 }
 
-// awaitQueue returns the leader, once it no longer waits for the clients of its predecessor.
-func awaitQueue(t *testing.T, nodes []*testNode) *testNode {
+// awaitQueue waits until the leader no longer waits for the clients of its predecessor.
+func awaitQueue(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	leader := leaderOf(t, nodes)
 	await(t, "the queue is rebuilt", func(ctx context.Context) error {
@@ -41,7 +37,6 @@ func awaitQueue(t *testing.T, nodes []*testNode) *testNode {
 		}
 		return err
 	})
-	return leader
 }
 
 // keepWaiting queues a claim for two VCPUs, and polls for it until the test ends.
@@ -59,12 +54,7 @@ func keepWaiting(t *testing.T, n *testNode) {
 			turn.Ticket, q.RequestID = waiting.Ticket, newID(t)
 		}
 	})
-	await(t, "the claim waits", func(context.Context) error {
-		if got := n.Stats().Waiting; got != 1 {
-			return fmt.Errorf("%d claims wait", got)
-		}
-		return nil
-	})
+	awaitWaiting(t, []*testNode{n}, 1)
 }
 
 // reserveHost makes the leader's queue reserve host-0, which must have two VCPUs.

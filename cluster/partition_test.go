@@ -20,16 +20,23 @@ func (n *testNode) wantProvider(name string, want bool) {
 	}
 }
 
+// leadWithLongLease makes n the leader. If it is then cut off, it counts itself the leader for another minute, as it
+// would during a pause.
+func (n *testNode) leadWithLongLease() {
+	n.t.Helper()
+	n.config.Timing = cluster.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute, Commit: 10 * time.Millisecond}
+	n.reopen()
+	n.awaitReady()
+	handOver(n, n.config.NodeID)
+}
+
 // A leader that does not know of its successor serves no read, renewal or write. When it returns, its
 // uncommitted entry is discarded.
 func TestDeposedLeaderServesNothing(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := start(t, 3, nil)
 		old, rest := nodes[0], nodes[1:]
-		old.config.Timing = cluster.Timing{Heartbeat: time.Minute, Election: time.Minute, Lease: time.Minute, Commit: 10 * time.Millisecond}
-		old.reopen()
-		old.awaitReady()
-		handOver(old, old.config.NodeID)
+		old.leadWithLongLease()
 		createHosts(t, old, 1, 1)
 		lease := vcpuQuestion(t, 1, 1)
 		lease.Choice.Lease = 600

@@ -57,12 +57,7 @@ func TestOnlyReportedJobResumesPastObstacles(t *testing.T) {
 		running := nodes[0].mustProposeAs(member, memberHold(t, "host-0")).Effect.Consumers[0].UUID
 		var waiter sync.WaitGroup
 		waiter.Go(func() { nodes[2].chooseUntilServed(vcpuQuestion(t, 2, 1)) })
-		await(t, "the claim waits", func(context.Context) error {
-			if n := leaderOf(t, nodes).Stats().Waiting; n != 1 {
-				return fmt.Errorf("%d claims wait", n)
-			}
-			return nil
-		})
+		awaitWaiting(t, nodes, 1)
 		return func() {
 			nodes[0].propose(command(t, tree.Release{Consumers: []tree.UUID{running}}))
 			waiter.Wait() // until the resumed lease has run out again
