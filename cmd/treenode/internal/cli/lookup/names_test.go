@@ -22,9 +22,7 @@ type readCounter struct {
 
 func (c *readCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
-	case r.URL.Path == "/v1/providers":
-		c.pages.Add(1)
-	case strings.HasSuffix(r.URL.Path, "/subtree"):
+	case r.URL.Path == "/v1/providers", strings.HasSuffix(r.URL.Path, "/subtree"):
 		c.pages.Add(1)
 	case strings.HasPrefix(r.URL.Path, "/v1/providers/"):
 		c.fetches.Add(1)
