@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/treenode/treenode/internal/usertoken"
 )
 
 func request(headers ...string) *http.Request {
@@ -45,6 +48,26 @@ func TestNoAuth(t *testing.T) {
 	}
 	if id, err := (NoAuth{Missing: Admin()}).Authenticate(request()); err != nil || !id.HasRole("admin") {
 		t.Errorf("Authenticate() without a token = %+v, %v; want the role admin", id, err)
+	}
+}
+
+// A stored user's token must not become a name, because the audit records names.
+func TestNoAuthIgnoresStoredToken(t *testing.T) {
+	token := usertoken.New()
+	r := request("X-Auth-Token", token, "X-Roles", "reader")
+	id, err := NoAuth{Missing: Admin()}.Authenticate(r)
+	if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
+		t.Errorf("with Missing: got %+v, %v; want %+v", id, err, want)
+	}
+	_, got := NoAuth{}.Authenticate(r)
+	_, want := NoAuth{}.Authenticate(request())
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("without Missing: got the error %v, want %v", got, want)
+	}
+	for _, name := range []string{usertoken.Prefix + "ann", token[:len(token)-1], token + "a"} {
+		if id, err := (NoAuth{}).Authenticate(request("X-Auth-Token", name)); err != nil || id.User != name {
+			t.Errorf("got the user %q, %v; want %q", id.User, err, name)
+		}
 	}
 }
 
