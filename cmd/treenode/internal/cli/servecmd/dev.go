@@ -60,7 +60,7 @@ func NewDev() *cobra.Command {
 			"With a command, use free ports, run the command with TREENODE_ENDPOINTS set, and exit with its exit code. " +
 			"It inherits no OS_* variable, and no TREENODE_* variable but TREENODE_RUN_DIR.\n\n" +
 			"--faults kills, pauses or restarts one node every few seconds. Every other fault is a kill -9 of the leader. " +
-			"Ten calm seconds follow every fourth. Faults before the command's first write are not counted.\n\n" +
+			"Ten calm seconds follow every fourth. The final report counts only the faults after the command's first write.\n\n" +
 			"--client-faults makes calls fail. Three seconds after the first write, it releases all leased claims but those of jobs. " +
 			"Three seconds later, it pauses all followers for seven seconds. It repeats this after 10 calm seconds, then 20, and so on.\n\n" +
 			"With either flag, dev finally lists the new claims that are left, and fails unless all replicas have the same digest.",
