@@ -38,7 +38,7 @@ func (c *Cluster) Survey(ctx context.Context, r InviteRequest) (Stage, error) {
 	return StageUnfounded, nil
 }
 
-// Correct gives a cluster that has not been founded other nodes and another name for its administrator, and
+// Correct replaces the nodes and the administrator's name of a cluster that has not been founded yet, and
 // saves it. The CAs and the tokens stay, so a machine that is already waiting needs only a new invitation. It
 // returns the machines that were invited and are no longer nodes. Their peer certificates are revoked.
 func (c *Cluster) Correct(admin string, nodes []Node) (dropped []string, err error) {
