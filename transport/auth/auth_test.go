@@ -54,15 +54,17 @@ func TestNoAuth(t *testing.T) {
 // A stored user's token must not become a name, because the audit records names.
 func TestNoAuthIgnoresStoredToken(t *testing.T) {
 	token := usertoken.New()
-	r := request("X-Auth-Token", token, "X-Roles", "reader")
-	id, err := NoAuth{Missing: Admin()}.Authenticate(r)
-	if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
-		t.Errorf("with Missing: got %+v, %v; want %+v", id, err, want)
-	}
-	_, got := NoAuth{}.Authenticate(r)
-	_, want := NoAuth{}.Authenticate(request())
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("without Missing: got the error %v, want %v", got, want)
+	for _, header := range []string{token, token + ":lab"} {
+		r := request("X-Auth-Token", header, "X-Roles", "reader")
+		id, err := NoAuth{Missing: Admin()}.Authenticate(r)
+		if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
+			t.Errorf("%s, with Missing: got %+v, %v; want %+v", header, id, err, want)
+		}
+		_, got := NoAuth{}.Authenticate(r)
+		_, want := NoAuth{}.Authenticate(request())
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s, without Missing: got the error %v, want %v", header, got, want)
+		}
 	}
 	for _, name := range []string{usertoken.Prefix + "ann", token[:len(token)-1], token + "a"} {
 		if id, err := (NoAuth{}).Authenticate(request("X-Auth-Token", name)); err != nil || id.User != name {
