@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/internal/usertoken"
 )
 
@@ -54,7 +55,11 @@ func TestNoAuth(t *testing.T) {
 // A stored user's token must not become a name, because the audit records names.
 func TestNoAuthIgnoresStoredToken(t *testing.T) {
 	token := usertoken.New()
-	for _, header := range []string{token, token + ":lab"} {
+	line, err := login.Login{Endpoints: []string{"https://127.0.0.1:8778"}, User: "ann", Token: token}.Line()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, header := range []string{token, token + ":lab", line} {
 		r := request("X-Auth-Token", header, "X-Roles", "reader")
 		id, err := NoAuth{Missing: Admin()}.Authenticate(r)
 		if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
