@@ -59,7 +59,7 @@ func TestNoAuthIgnoresStoredToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, header := range []string{token, token + ":lab", line} {
+	for _, header := range []string{token, token + ":lab", "ann:" + token, line, `"` + line + `"`} {
 		r := request("X-Auth-Token", header, "X-Roles", "reader")
 		id, err := NoAuth{Missing: Admin()}.Authenticate(r)
 		if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
