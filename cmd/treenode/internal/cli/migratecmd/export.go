@@ -30,8 +30,8 @@ func NewExport() *cobra.Command {
 		Long: "Write the cluster's data to FILE or standard output, as JSON lines with a\n" +
 			"checksum at the end. \"treenode import --file\" reads them. An existing FILE is\n" +
 			"replaced once the new one is complete.\n\n" +
-			"An export omits stored users and their tokens, and the names of consumers and\n" +
-			"aggregates. For a complete copy, use \"treenode backup\".\n\n" +
+			"An export omits stored users, their tokens, and the records of jobs. For a\n" +
+			"complete copy, use \"treenode backup\".\n\n" +
 			"If the cluster changes meanwhile, the export restarts, and eventually gives up\n" +
 			"with exit code 4. Writing to standard output needs space in $TMPDIR, or memory.",
 		Example: "  treenode export cluster.jsonl\n  treenode export - | zstd > cluster.jsonl.zst",

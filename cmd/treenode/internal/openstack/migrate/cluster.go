@@ -33,10 +33,10 @@ type At struct {
 // Known holds the names that a service knows, including standard ones.
 type Known struct {
 	ResourceClasses, Traits []string
-	// Second means that the content needs version 2 of the stream format.
-	Second bool
-	// Third means that the content needs version 3.
-	Third bool
+	// Version is the version of the stream format in which the content is read.
+	Version int
+	// AggregateNames is as in Contents.
+	AggregateNames map[string]string
 	// Limits are the project limits.
 	Limits []Limit
 	// UserLimits are the limits of users.
@@ -57,7 +57,7 @@ func (e *MovedError) Error() string {
 // ReadCluster reads an entire cluster at one revision; see readCluster.
 func ReadCluster(ctx context.Context, c *client.Client, progress func(string)) (*Contents, Known, At, error) {
 	k := &collector{}
-	if err := readCluster(ctx, c, progress, k); err != nil {
+	if err := readCluster(ctx, c, progress, k, formatVersion4); err != nil {
 		return nil, Known{}, At{}, err
 	}
 	return k.contents, k.known, k.at, k.contents.normalize()
@@ -71,7 +71,10 @@ type collector struct {
 }
 
 func (k *collector) begin(digest wire.Digest, known Known) error {
-	k.contents = &Contents{ResourceClasses: customOnly(known.ResourceClasses), Traits: customOnly(known.Traits), Limits: known.Limits, UserLimits: known.UserLimits}
+	k.contents = &Contents{
+		ResourceClasses: customOnly(known.ResourceClasses), Traits: customOnly(known.Traits),
+		AggregateNames: known.AggregateNames, Limits: known.Limits, UserLimits: known.UserLimits,
+	}
 	k.known, k.at = known, atOf(digest)
 	return nil
 }
@@ -98,11 +101,14 @@ type sink interface {
 // readCluster reads an entire cluster at one revision. Each page of a list is a
 // separate read. If the revision changes between reads, it starts over, and returns
 // a *MovedError after maxReadAttempts. Other errors come from the client or the
-// sink.
-func readCluster(ctx context.Context, c *client.Client, progress func(string), dst sink) error {
+// sink. The sink gets the lowest version, from minVersion on, that can hold the content.
+func readCluster(ctx context.Context, c *client.Client, progress func(string), dst sink, minVersion int) error {
 	for attempt := 1; ; attempt++ {
-		r := &clusterReader{c: c, progress: progress, dst: dst}
+		r := &clusterReader{c: c, progress: progress, dst: dst, version: minVersion}
 		err := r.read(ctx)
+		if errors.Is(err, errNamedConsumer) {
+			return readCluster(ctx, c, progress, dst, formatVersion4)
+		}
 		var moved *MovedError
 		if !errors.As(err, &moved) || attempt == maxReadAttempts {
 			return err
@@ -122,6 +128,18 @@ type clusterReader struct {
 	progress func(string)
 	dst      sink
 	revision uint64
+	version  int // of the stream format
+}
+
+// errNamedConsumer ends an attempt whose version can't hold the name of a consumer. Only
+// the consumers themselves, which come last, show that one has a name.
+var errNamedConsumer = errors.New("a consumer has a name")
+
+// need raises the version if the content has something that needs it.
+func (r *clusterReader) need(version int, has bool) {
+	if has {
+		r.version = max(r.version, version)
+	}
 }
 
 // checkRevision rejects a response whose revision differs from the first one's.
@@ -149,10 +167,15 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	known.Second, known.Third, err = r.holdKinds(ctx)
-	if err == nil && !known.Second {
-		known.Second, err = r.hasCordons(ctx)
+	anyHold, leaseAndEnd, err := r.holdKinds(ctx)
+	if err != nil {
+		return err
 	}
+	anyCordon, err := r.hasCordons(ctx)
+	if err != nil {
+		return err
+	}
+	known.AggregateNames, err = r.aggregateNames(ctx)
 	if err != nil {
 		return err
 	}
@@ -160,20 +183,22 @@ func (r *clusterReader) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	known.Second = known.Second || len(known.Limits) > 0
 	known.UserLimits, err = r.userLimits(ctx)
 	known.LacksUserLimits = client.CodeOf(err) == wire.CodeNotFound
 	if err != nil && !known.LacksUserLimits {
 		return err
 	}
-	known.Third = known.Third || len(known.UserLimits)+before.Details > 0
+	r.need(formatVersion2, anyHold || anyCordon || len(known.Limits) > 0)
+	r.need(formatVersion3, leaseAndEnd || len(known.UserLimits)+before.Details > 0)
+	r.need(formatVersion4, len(known.AggregateNames) > 0)
+	known.Version = r.version
 	if err := r.dst.begin(before, known); err != nil {
 		return err
 	}
 	if err := r.providers(ctx); err != nil {
 		return err
 	}
-	if err := r.consumers(ctx, known.Third); err != nil {
+	if err := r.consumers(ctx); err != nil {
 		return err
 	}
 	after, err := r.c.Digest(ctx)
@@ -234,7 +259,7 @@ func (r *clusterReader) providers(ctx context.Context) error {
 	})
 }
 
-func (r *clusterReader) consumers(ctx context.Context, withStarts bool) error {
+func (r *clusterReader) consumers(ctx context.Context) error {
 	count := 0
 	return eachPage(ctx, func(ctx context.Context, after string) (wire.Consumers, string, error) {
 		page, err := r.c.ConsumersOfPage(ctx, client.ConsumerFilter{}, pageSize, after)
@@ -244,7 +269,10 @@ func (r *clusterReader) consumers(ctx context.Context, withStarts bool) error {
 			return err
 		}
 		for _, c := range page.Consumers {
-			if err := r.dst.consumer(consumerOf(c, withStarts)); err != nil {
+			if c.Name != "" && r.version < formatVersion4 {
+				return errNamedConsumer
+			}
+			if err := r.dst.consumer(consumerOf(c, r.version >= formatVersion3)); err != nil {
 				return err
 			}
 		}
@@ -314,7 +342,7 @@ func providerOf(p wire.Provider) Provider {
 // its duration counts. That needs version 3, and is no reason to choose it.
 func consumerOf(c wire.Consumer, withStarts bool) Consumer {
 	out := Consumer{
-		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Generation: c.Generation, Allocations: c.Allocations,
+		UUID: c.UUID, Name: c.Name, Project: c.Project, User: c.User, Type: c.Type, Generation: c.Generation, Allocations: c.Allocations,
 		Until: c.Until, LeaseSeconds: c.LeaseSeconds, Details: c.Details,
 	}
 	if withStarts && c.Details == nil && (c.Until != nil || c.LeaseSeconds != 0) {

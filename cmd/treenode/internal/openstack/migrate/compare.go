@@ -11,7 +11,7 @@ import (
 
 // Difference is one mismatch between source and target.
 type Difference struct {
-	// Kind is resource_class, trait, provider or consumer.
+	// Kind is resource_class, trait, provider, consumer, aggregate, limit or user limit.
 	Kind string `json:"kind"`
 	// ID is the UUID, or the name of a class or trait.
 	ID string `json:"id"`
@@ -30,10 +30,11 @@ const present = "present"
 
 // The kinds of Difference.
 const (
-	kindClass    = "resource_class"
-	kindTrait    = "trait"
-	kindProvider = "provider"
-	kindConsumer = "consumer"
+	kindClass     = "resource_class"
+	kindTrait     = "trait"
+	kindProvider  = "provider"
+	kindConsumer  = "consumer"
+	kindAggregate = "aggregate"
 )
 
 // CompareOptions select what Compare checks.
@@ -65,6 +66,7 @@ func Compare(source, target *Contents, o CompareOptions) []Difference {
 		func(p Provider) (string, string) { return p.UUID, p.Name }, c.compareProvider)
 	compareAll(c, kindConsumer, source.Consumers, target.Consumers,
 		func(p Consumer) (string, string) { return p.UUID, "" }, c.compareConsumer)
+	compareGivenNames(c, source, target)
 	compareLimits(c, source.Limits, target.Limits)
 	compareUserLimits(c, source.UserLimits, target.UserLimits)
 	return c.diffs

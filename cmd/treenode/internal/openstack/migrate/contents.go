@@ -28,6 +28,9 @@ type Contents struct {
 	Providers []Provider
 	// Consumers is sorted by UUID.
 	Consumers []Consumer
+	// AggregateNames maps the UUIDs of the named aggregates, with or without providers,
+	// to their names.
+	AggregateNames map[string]string
 	// Limits is sorted by project and class.
 	Limits []Limit
 	// UserLimits is sorted by user and class.
@@ -76,6 +79,7 @@ func (i Inventory) wire() wire.Inventory {
 // Consumer is a consumer with its allocations, in the order they were claimed.
 type Consumer struct {
 	UUID        string            `json:"uuid"`
+	Name        string            `json:"name,omitempty"`
 	Project     string            `json:"project,omitempty"`
 	User        string            `json:"user,omitempty"`
 	Type        string            `json:"type,omitempty"` // empty if it has no type

@@ -13,7 +13,7 @@ func WriteStream(to io.Writer, c *Contents, at At) error {
 	if slices.ContainsFunc(c.Providers, func(p Provider) bool { return p.Cordon != nil }) {
 		version = formatVersion2
 	}
-	if err := w.writeHeader(version, at, c.ResourceClasses, c.Traits); err != nil {
+	if err := w.writeHeader(Header{Format: formatName, Version: version, At: at}, c.ResourceClasses, c.Traits); err != nil {
 		return err
 	}
 	for i := range c.Providers {

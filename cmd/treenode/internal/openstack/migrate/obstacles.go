@@ -75,6 +75,9 @@ func (p *planner) obstacles() Obstacles {
 			}
 		}
 	}
+	if !p.options.Prune {
+		found = slices.Concat(found, p.aggregateNames.obstacles(), p.consumerNames.obstacles())
+	}
 	if p.options.Resume && !p.options.Merge && !p.options.Prune {
 		found = append(found, p.extras()...)
 	}

@@ -98,6 +98,7 @@ func NewPlan(source, target *Contents, known Known, o PlanOptions) (*Plan, error
 		return nil, found
 	}
 	p.planNames()
+	p.planGivenNames()
 	p.liftLimits()
 	p.liftUserLimits()
 	p.planReleases()
@@ -134,6 +135,8 @@ type planner struct {
 	released        map[string]bool     // consumers that are released and then claimed again
 	narrow          map[string]bool     // providers that need a wider inventory; see tooNarrow
 	unknownNames    wire.StandardNames  // used by the source, unknown to the target
+
+	aggregateNames, consumerNames givenNames
 }
 
 func (p *planner) buildIndexes() {
@@ -151,6 +154,7 @@ func (p *planner) buildIndexes() {
 	for _, item := range p.target.Consumers {
 		p.targetConsumers[item.UUID] = item
 	}
+	p.aggregateNames, p.consumerNames = givenNamesOf(p.source, p.target)
 	p.narrow = p.tooNarrow()
 	p.unknownNames = p.findUnknownNames()
 }
@@ -358,7 +362,7 @@ func (p *planner) planConsumers() {
 		switch {
 		case ok && !p.released[want.UUID]:
 			p.plan.Summary.ConsumersEqual++
-			if ops := p.expiryUpdateOps(&want, &have); ops != nil {
+			if ops := append(p.expiryUpdateOps(&want, &have), p.consumerNameOps(want, false)...); ops != nil {
 				add(ops...)
 			}
 			continue
@@ -396,7 +400,7 @@ func (p *planner) claimOps(c Consumer) []wire.Op {
 		UUID: c.UUID, Project: c.Project, User: c.User, Type: c.Type, Allocations: c.Allocations, Details: c.Details,
 	}}}}
 	before = append(append(before, claim), p.expiryOps(&c)...)
-	return append(before, after...)
+	return slices.Concat(before, p.consumerNameOps(c, true), after)
 }
 
 // maxAmount is the largest total that an inventory can have.

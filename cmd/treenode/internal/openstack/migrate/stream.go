@@ -13,6 +13,8 @@ const (
 	// formatVersion3 is for streams with a claim that has both a lease and an end
 	// time, with details of a claim, or with limits of users.
 	formatVersion3 = 3
+	// formatVersion4 is for streams with names of claims or aggregates.
+	formatVersion4 = 4
 
 	// maxLineBytes limits a line. It allows for a provider with very many named
 	// devices.
@@ -26,6 +28,8 @@ type Header struct {
 	Format  string `json:"format"`
 	Version int    `json:"version"`
 	At
+	// AggregateNames maps the UUIDs of the named aggregates to their names.
+	AggregateNames map[string]string `json:"aggregate_names,omitempty"`
 }
 
 // Footer is the last line.

@@ -160,8 +160,8 @@ func checkFormat(text []byte) error {
 	if err := json.Unmarshal(text, &l); err != nil || l.Header == nil || l.Header.Format != formatName {
 		return fmt.Errorf("this is not a treenode export: the first line should be a header of format %q", formatName)
 	}
-	if l.Header.Version < formatVersion || l.Header.Version > formatVersion3 {
-		return fmt.Errorf("the export has format version %d, but this program reads versions %d to %d; import it with the version of treenode that exported it", l.Header.Version, formatVersion, formatVersion3)
+	if l.Header.Version < formatVersion || l.Header.Version > formatVersion4 {
+		return fmt.Errorf("the export has format version %d, but this program reads versions %d to %d; import it with the version of treenode that exported it", l.Header.Version, formatVersion, formatVersion4)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (r *streamReader) addLine(l line, sum string) error {
 	switch {
 	case l.Header != nil:
 		r.state, r.version = l.Header.At, l.Header.Version
-		return nil
+		return r.aggregateNames(l.Header.AggregateNames)
 	case l.ResourceClass != nil:
 		c.ResourceClasses = append(c.ResourceClasses, *l.ResourceClass)
 		return r.checkName("resource class", *l.ResourceClass)
@@ -262,6 +262,11 @@ func (r *streamReader) consumer(c Consumer) error {
 	}
 	if c.Details != nil && r.version < formatVersion3 {
 		return fmt.Errorf("consumer %s has details, which version %d of the format does not support", c.UUID, r.version)
+	}
+	if c.Name != "" {
+		if err := r.checkGivenName(kindConsumer, c.UUID, c.Name); err != nil {
+			return err
+		}
 	}
 	seenProviders := map[string]bool{}
 	for _, a := range c.Allocations {

@@ -25,7 +25,7 @@ import (
 func Export(ctx context.Context, c *client.Client, progress func(string), begin func() (io.Writer, error)) error {
 	e := &exporter{start: begin}
 	defer e.deferred.Close() //nolint:errcheck // the spool is no longer needed
-	if err := readCluster(ctx, c, progress, e); err != nil {
+	if err := readCluster(ctx, c, progress, e, formatVersion); err != nil {
 		return err
 	}
 	return e.finish()
@@ -60,14 +60,8 @@ func (e *exporter) begin(digest wire.Digest, known Known) error {
 	e.order, e.lines = newTopoSorter(digest.Providers), nil
 	e.deferred.Empty()
 	e.limits, e.userLimits = known.Limits, known.UserLimits
-	version := formatVersion
-	if known.Second {
-		version = formatVersion2
-	}
-	if known.Third {
-		version = formatVersion3
-	}
-	return e.writeHeader(version, atOf(digest), customOnly(known.ResourceClasses), customOnly(known.Traits))
+	header := Header{formatName, known.Version, atOf(digest), known.AggregateNames}
+	return e.writeHeader(header, customOnly(known.ResourceClasses), customOnly(known.Traits))
 }
 
 func (e *exporter) provider(p Provider) error {
@@ -147,8 +141,8 @@ func newStreamWriter(to io.Writer) *streamWriter {
 }
 
 // writeHeader writes the header, classes and traits. The names must be sorted.
-func (w *streamWriter) writeHeader(version int, at At, classes, traits []string) error {
-	lines := []line{{Header: &Header{formatName, version, at}}}
+func (w *streamWriter) writeHeader(header Header, classes, traits []string) error {
+	lines := []line{{Header: &header}}
 	for _, name := range classes {
 		lines = append(lines, line{ResourceClass: &name})
 	}
