@@ -58,6 +58,25 @@ func (c *call) view() (*tree.State, *apiError) {
 	return v.Tree, nil
 }
 
+// confirmAccount returns an error unless a stored user still has the account by which
+// the policy has denied their request. A denial is final, and a node that is behind
+// knows only earlier roles.
+func (c *call) confirmAccount() *apiError {
+	id := &c.identity
+	caller := &tree.Caller{User: id.User, Project: id.Project, Token: id.Token, Roles: id.Roles}
+	if !caller.Stored() {
+		return nil
+	}
+	s, f := c.view()
+	if f != nil {
+		return f
+	}
+	if changed := s.CheckCaller(caller); changed != nil {
+		return rejectionError(changed)
+	}
+	return nil
+}
+
 // originContext returns the request's context, with the origin of its changes
 // attached.
 func (c *call) originContext() context.Context {

@@ -178,6 +178,7 @@ func (s *Service) serve(ctx context.Context, req Request) (resp Response, err er
 	}
 	resp.Stops = s.stops.serve(req)
 	if req.Cancel != nil {
+		resp.Incomplete = queue.Rebuilt() != nil
 		resp.Canceled, err = queue.Cancel(ctx, *req.Cancel)
 		if err != nil {
 			return resp, err

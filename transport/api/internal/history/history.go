@@ -1,8 +1,8 @@
 package history
 
 import (
-	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/cluster/audit"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/api/internal/apierr"
 	"github.com/treenode/treenode/transport/api/internal/convert"
@@ -26,16 +26,22 @@ func (a *Log) history(c *rest.Call) (rest.Response, error) {
 		}
 		return rest.Response{}, apierr.New(wire.CodeInvalid, "of", "specify the provider, consumer or project whose history you want")
 	}
-	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
+	ownOnly := c.Action == policy.ReadOwnHistory
+	var view *fsm.View
+	var job *tree.Job
+	err = c.Check(func(v *fsm.View) error {
+		view, job = v, jobs.HistorySubject(c, v, subject)
+		if !ownOnly || job != nil {
+			return nil
+		}
+		own, err := ownHistorySubject(c, v.Tree, subject)
+		if err == nil {
+			subject = own
+		}
+		return err
+	})
 	if err != nil {
 		return rest.Response{}, err
-	}
-	ownOnly := c.Action == policy.ReadOwnHistory
-	job := jobs.HistorySubject(c, view, subject)
-	if ownOnly && job == nil {
-		if subject, err = ownHistorySubject(c, view.Tree, subject); err != nil {
-			return rest.Response{}, err
-		}
 	}
 	q, current := convert.HistoryQuery(view.Tree, subject)
 	if job != nil {

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/api/internal/apierr"
@@ -57,13 +57,16 @@ func checkConfusableNames(c *rest.Call, t wire.Txn) error {
 	if len(all) == 0 {
 		return nil
 	}
-	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
-	if err != nil {
-		return err
-	}
-	if !view.Unused(c.RequestID) {
-		return nil // a repeated request gets its first result, even if a similar name has appeared since
-	}
+	return c.Check(func(view *fsm.View) error {
+		if !view.Unused(c.RequestID) {
+			return nil // a repeated request gets its first result, even if a similar name has appeared since
+		}
+		return findConfusableName(view.Tree, t, all)
+	})
+}
+
+// findConfusableName returns an error if a name that t assigns looks like another in t or in s.
+func findConfusableName(s *tree.State, t wire.Txn, all []assignedName) error {
 	named := make(map[[2]string]assignedName, len(all)) // by kind and normalized name
 	for _, g := range all {
 		if strings.HasPrefix(g.name, "“") && strings.HasSuffix(g.name, "”") {
@@ -84,12 +87,12 @@ func checkConfusableNames(c *rest.Call, t wire.Txn) error {
 		}
 		return rejected == nil
 	}
-	for p := range view.Tree.Providers(0) {
+	for p := range s.Providers(0) {
 		if !check("provider", p.Name(), p.UUID()) {
 			return rejected
 		}
 	}
-	for r := range view.Tree.NameRecords() {
+	for r := range s.NameRecords() {
 		if !check(r.Of.Noun(), r.Name, r.UUID) {
 			return rejected
 		}
