@@ -102,6 +102,10 @@ bootstrap_expect: 3
 # X-Forwarded-* headers are trusted
 #trusted_proxies: []
 
+# further host names by which clients may call a node without authentication; IP
+# addresses, names without a dot and the node's own names always work
+#allowed_hosts: []
+
 # maximum size of a request's URL and headers, in KiB
 #request_head_kib: 64
 

@@ -104,7 +104,7 @@ func (m *Metrics) Error(code wire.Code) {
 // reason label that they are counted under.
 var denials = map[wire.Code]string{
 	wire.CodeUnauthenticated: deniedUnknown, "placement.http_401": deniedUnknown,
-	wire.CodeForbidden: deniedForbidden, "placement.http_403": deniedForbidden,
+	wire.CodeForbidden: deniedForbidden, wire.CodeNotAdmitted: deniedForbidden, "placement.http_403": deniedForbidden,
 	wire.CodeAuthUnavailable: deniedUnavailable,
 }
 

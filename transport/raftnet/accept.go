@@ -87,6 +87,11 @@ func (n *Net) serverHandshake(l *trackedConn) (preamble, bool) {
 		n.handshakeFailed(l, err)
 		return p, false
 	}
+	if rejected == nil && n.config.Admit != nil {
+		if err := n.config.Admit(l.raw); err != nil {
+			rejected = rejection(peer.CodeRefused, "%v", err)
+		}
+	}
 	own := *n.clusterID.Load()
 	if rejected == nil {
 		rejected = admit(own, p.clusterID, p.kind, 0)

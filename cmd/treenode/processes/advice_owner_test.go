@@ -21,7 +21,7 @@ func TestAdviceOnOwners(t *testing.T) {
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 {
 		slowtest.Unable(t, "it takes root and setpriv to run a node as somebody else")
 	}
-	w := startAdviceCluster(t, 3)
+	w := startAdviceCluster(t, 3, "--auth", "noauth2") // the nodes will run as different users
 	n3 := w.cluster.Nodes[2]
 	w.stop(n3)
 	above := filepath.Dir(n3.Dir)

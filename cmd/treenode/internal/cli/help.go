@@ -58,7 +58,7 @@ var flagSections = map[string][]section{
 	"treenode serve": {
 		{"Start", []string{"config", "node-id", "data-dir", "listen", "peer-listen", "bootstrap-expect", "join", "join-token-file", "nonvoter", "insecure-listen"}},
 		{"TLS", []string{"tls-cert", "tls-key", "tls-client-ca", "peer-ca", "peer-cert", "peer-key", "peer-crl"}},
-		{"Login and policy", []string{"auth", "auth-tokens-file", "auth-keystone-file", "auth-client-certs", "policy-mode", "policy-file", "trusted-proxies", "rate-limit"}},
+		{"Login and policy", []string{"auth", "auth-tokens-file", "auth-keystone-file", "auth-client-certs", "policy-mode", "policy-file", "trusted-proxies", "allowed-hosts", "rate-limit"}},
 		{"Disk", []string{"audit-dir", "disk-reserve", "encryption-key-file", "entry-level"}},
 		{"Logs and metrics", []string{"log-level", "log-format", "metrics-for-all", "otlp-endpoint", "flavors-file"}},
 	},

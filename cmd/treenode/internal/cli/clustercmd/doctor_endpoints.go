@@ -197,6 +197,8 @@ func diagnoseAuth(err error) (found, fix string) {
 		return "it is running, but requires authentication: " + failed.Message, "log in (treenode login), or pass --token-file with " + token
 	case wire.CodeForbidden:
 		return "it is running, but denies access: " + failed.Message, "use " + token
+	case wire.CodeNotAdmitted:
+		return "it is running, but does not serve this caller", failed.Message
 	default:
 		return "", ""
 	}

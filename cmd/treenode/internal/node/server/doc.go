@@ -10,6 +10,9 @@
 //   - Shutdown lets requests in flight finish, transfers leadership and flushes.
 //   - A non-loopback listener without TLS or authentication is rejected unless
 //     Config.Insecure is set.
+//   - Without authentication, the API refuses host names that a foreign web page could have. If nobody has
+//     set Config.Insecure or chosen the authentication, the API and a peer port without TLS also refuse
+//     other Unix users than the node's own and root. The health probes serve everybody.
 //   - Tokens, the policy, certificates, encryption keys, flavors and the webhook are reloaded
 //     when their files change; see package reloader. The status and the metrics report failures.
 //

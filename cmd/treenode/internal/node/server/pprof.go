@@ -7,8 +7,6 @@ import (
 	"net/http/pprof" // registers on the default mux too, which is served nowhere
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/treenode/treenode/internal/setting"
 )
 
@@ -28,11 +26,14 @@ func checkPprof(addr string) error {
 	return nil
 }
 
-// servePprof serves Go's profiles at addr; see checkPprof.
-func servePprof(addr string, logger hclog.Logger) (*http.Server, error) {
-	listener, err := net.Listen("tcp", addr)
+// servePprof serves Go's profiles at c.Pprof; see checkPprof. That port never has authentication.
+func servePprof(c Config) (*http.Server, error) {
+	listener, err := net.Listen("tcp", c.Pprof)
 	if err != nil {
 		return nil, setting.Errorf("pprof", "%w", err)
+	}
+	if c.ownUserOnly() {
+		listener = userListener{listener}
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -41,12 +42,13 @@ func servePprof(addr string, logger hclog.Logger) (*http.Server, error) {
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	s := &http.Server{
-		Handler: mux, ReadHeaderTimeout: pprofConnectionTimeout, ReadTimeout: pprofConnectionTimeout, MaxHeaderBytes: HeadBytes,
+		Handler: newAccess(c, nil).guard(mux, nil), ConnContext: withOtherUser,
+		ReadHeaderTimeout: pprofConnectionTimeout, ReadTimeout: pprofConnectionTimeout, MaxHeaderBytes: HeadBytes,
 		Addr: listener.Addr().String(),
 	}
 	go func() {
 		if err := s.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			logger.Error("the profiling listener has stopped", "error", err)
+			c.Logger.Error("the profiling listener has stopped", "error", err)
 		}
 	}()
 	return s, nil

@@ -26,7 +26,7 @@ func TestPprofIsLoopbackOnly(t *testing.T) {
 }
 
 func TestPprofServes(t *testing.T) {
-	s, err := servePprof("127.0.0.1:0", hclog.NewNullLogger())
+	s, err := servePprof(Config{Pprof: "127.0.0.1:0", Logger: hclog.NewNullLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,173 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+	"github.com/treenode/treenode/internal/localuser"
+	"github.com/treenode/treenode/internal/setting"
+	"github.com/treenode/treenode/transport/api"
+	"github.com/treenode/treenode/transport/certs"
+	"github.com/treenode/treenode/transport/forwarded"
+	"github.com/treenode/treenode/transport/monitoring"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// ownUserOnly reports whether the node serves only its own Unix user and root. It does unless somebody
+// has chosen who may use it. The API then listens on loopback.
+func (c Config) ownUserOnly() bool { return c.AuthByDefault && !c.Insecure && c.Simulated == nil }
+
+// checkUser returns an error, with its remedy, unless conn is from the node's own Unix user or root.
+func checkUser(conn net.Conn) error {
+	if err := localuser.Check(conn); err != nil {
+		return fmt.Errorf("this node was started without --auth, so it serves only its own Unix user and root; %w. "+
+			"Connect as the node's user, or restart the node with --auth tokens, or with --auth noauth2 (TREENODE_AUTH=noauth2) "+
+			"to let every user of its machine read and change everything", err)
+	}
+	return nil
+}
+
+// userListener marks the connections that checkUser refuses. It leaves them open, so that they can be told
+// why, and can use the health probes.
+type userListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l userListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	if err := checkUser(c); err != nil {
+		return &otherUserConn{Conn: c, refusal: err}, nil
+	}
+	return c, nil
+}
+
+// otherUserConn is a connection that checkUser has refused.
+type otherUserConn struct {
+	net.Conn
+	refusal error
+}
+
+// otherUserKey is the context key of the *otherUserConn on which a request has arrived.
+type otherUserKey struct{}
+
+// withOtherUser is an http.Server.ConnContext hook. It passes the mark of userListener on to the requests.
+func withOtherUser(ctx context.Context, c net.Conn) context.Context {
+	if conn, ok := unwrapConn[*otherUserConn](c); ok {
+		return context.WithValue(ctx, otherUserKey{}, conn)
+	}
+	return ctx
+}
+
+// unwrapConn returns the first connection of type T among c and those that it wraps.
+func unwrapConn[T net.Conn](c net.Conn) (conn T, found bool) {
+	for {
+		if conn, found = c.(T); found {
+			return conn, true
+		}
+		wrapper, ok := c.(interface{ NetConn() net.Conn })
+		if !ok {
+			return conn, false
+		}
+		c = wrapper.NetConn()
+	}
+}
+
+var hostNamePattern = lazyregexp.New(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*\.?$`)
+
+// checkAllowedHosts rejects an entry that no request could match.
+func checkAllowedHosts(names []string) error {
+	for _, name := range names {
+		if !hostNamePattern.MatchString(name) {
+			return setting.Errorf("allowed-hosts", "%q is not a host name such as treenode.example.org; give each name in full, without a scheme or a port", name)
+		}
+	}
+	return nil
+}
+
+// access decides which requests a listener without authentication serves.
+type access struct {
+	names   []string   // as hostName returns them
+	certs   *certs.API // nil without TLS
+	proxies forwarded.Proxies
+	origins http.CrossOriginProtection
+}
+
+func newAccess(c Config, apiCerts *certs.API) *access {
+	machine, _ := os.Hostname() // without one, the machine is not reached by that name
+	a := &access{certs: apiCerts, proxies: c.TrustedProxies}
+	for _, addr := range slices.Concat([]string{machine, c.NodeID, c.Listen, c.PeerListen, c.Advertise}, c.Join, c.AllowedHosts) {
+		a.names = append(a.names, hostName(addr))
+	}
+	return a
+}
+
+// hostName returns the host of an address, whose port is optional, in lower case and without a final dot.
+// An IPv6 address keeps its brackets.
+func hostName(addr string) string {
+	if colon := strings.LastIndexByte(addr, ':'); colon > strings.LastIndexByte(addr, ']') {
+		addr = addr[:colon]
+	}
+	return strings.ToLower(strings.TrimSuffix(addr, "."))
+}
+
+// guard passes to h the health probes, and the requests that refusal lets through. metrics may be nil.
+func (a *access) guard(h http.Handler, metrics *monitoring.Metrics) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		message := a.refusal(r)
+		if message == "" {
+			h.ServeHTTP(w, r)
+			return
+		}
+		path := normalizePath(r).URL.Path
+		if path == "/healthz" || path == "/readyz" {
+			h.ServeHTTP(w, r)
+			return
+		}
+		writeRefusal(w, r, api.Serves(path), wire.CodeNotAdmitted, message)
+		if metrics != nil {
+			metrics.Error(wire.CodeNotAdmitted)
+		}
+	})
+}
+
+// refusal returns the reason why r is not served, or "".
+func (a *access) refusal(r *http.Request) string {
+	if conn, ok := r.Context().Value(otherUserKey{}).(*otherUserConn); ok {
+		return conn.refusal.Error()
+	}
+	if name := hostName(r.Host); !a.isOwn(name) && !a.isFromProxy(r) {
+		return fmt.Sprintf("this node has no authentication, and does not know the name %.253q, by which a foreign web page could be calling it. "+
+			"Use its IP address, or restart the node with that name in --allowed-hosts", name)
+	}
+	// A browser lets any page send a POST without a body. For a JSON body or another method, it first asks the node.
+	if r.Method == http.MethodPost && r.ContentLength == 0 && a.origins.Check(r) != nil {
+		return "this node has no authentication, so it refuses a POST from another site's web page. Send it from a program instead"
+	}
+	return ""
+}
+
+// isOwn reports whether no foreign web page can have the host name. A page with any other name can make
+// that name resolve to this node (DNS rebinding), and its browser then lets it use the API.
+func (a *access) isOwn(name string) bool {
+	if !strings.Contains(name, ".") || strings.HasPrefix(name, "[") || strings.HasSuffix(name, ".localhost") || slices.Contains(a.names, name) {
+		return true
+	}
+	if _, err := netip.ParseAddr(name); err == nil {
+		return true
+	}
+	return a.certs != nil && a.certs.Covers(name) == nil
+}
+
+func (a *access) isFromProxy(r *http.Request) bool {
+	peer, err := netip.ParseAddrPort(r.RemoteAddr)
+	return err == nil && a.proxies.Trusts(peer.Addr())
+}

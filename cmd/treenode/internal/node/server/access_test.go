@@ -1,0 +1,239 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/transport/auth"
+	"github.com/treenode/treenode/transport/certs"
+	"github.com/treenode/treenode/transport/forwarded"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// guardedPaths has a path of each handler, on the fast path and off it.
+var guardedPaths = []string{"/v1/providers", "/v1/backup", "/placement/v1/providers", "/resource_providers", "/", "/ui/", "/metrics"}
+
+// startOpen starts a node as "treenode serve" does without options.
+func startOpen(t *testing.T, changed ...func(*Config)) *Server {
+	t.Helper()
+	open := func(c *Config) {
+		c.TLS, c.PeerTLS, c.AuthByDefault, c.Page, c.Pprof = certs.APIFiles{}, certs.PeerFiles{}, true, true, "127.0.0.1:0"
+	}
+	s := startSecure(t, 1, append([]func(*Config){open}, changed...)...).servers[0]
+	eventually(t, "the node is ready", func() bool {
+		status, _ := caller{}.send(t, s.listener.Addr().String(), "GET /readyz", "localhost")
+		return status == http.StatusOK
+	})
+	return s
+}
+
+// caller makes connections that belong to uid or, if that is 0, to the test's user.
+type caller struct {
+	uid int
+	tls bool
+}
+
+func (c caller) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) (err error) {
+		if c.uid == 0 {
+			return nil
+		}
+		controlErr := raw.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), c.uid, -1) })
+		return errors.Join(controlErr, err)
+	}}
+	return dialer.DialContext(ctx, network, addr)
+}
+
+// send makes a request, such as "GET /", on a new connection.
+func (c caller) send(t *testing.T, addr, request, host string, headers ...string) (status int, body string) {
+	t.Helper()
+	conn, err := c.dial(t.Context(), "tcp", addr)
+	check(t, err)
+	defer conn.Close()
+	if c.tls {
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
+	}
+	headers = append(headers, "Host: "+host, "X-Auth-Token: admin")
+	_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\n%s\r\n\r\n", request, strings.Join(headers, "\r\n"))
+	check(t, err)
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	check(t, err)
+	text, err := io.ReadAll(resp.Body)
+	check(t, err)
+	return resp.StatusCode, string(text)
+}
+
+// expect checks that a request is served or, if remedy is set, that it is refused with that remedy.
+func (c caller) expect(t *testing.T, remedy, addr, request, host string, headers ...string) {
+	t.Helper()
+	status, body := c.send(t, addr, request, host, headers...)
+	if remedy == "" && status != http.StatusOK {
+		t.Errorf("%s for %s %q: got %d %.300q, want 200", request, host, headers, status, body)
+	}
+	if remedy != "" && (status != http.StatusForbidden || !strings.Contains(body, remedy)) {
+		t.Errorf("%s for %s %q: got %d %.300q, want 403 with %q", request, host, headers, status, body, remedy)
+	}
+}
+
+// expectOnAllPaths is like expect, for each way into the node's HTTP ports. The probes must be served.
+func (c caller) expectOnAllPaths(t *testing.T, remedy string, s *Server, host string) {
+	t.Helper()
+	addr := s.listener.Addr().String()
+	for _, connection := range []string{"Connection: keep-alive", "Connection: close"} { // net/http serves the second
+		for _, path := range guardedPaths {
+			c.expect(t, remedy, addr, "GET "+path, host, connection)
+		}
+		c.expect(t, "", addr, "GET /healthz", host, connection)
+		c.expect(t, "", addr, "GET /readyz", host, connection)
+	}
+	c.expect(t, remedy, s.pprof.Addr, "GET /debug/pprof/cmdline", host)
+	// Package bareanswer passes this request on by itself.
+	if status, body := c.send(t, addr, "GET /resource_providers", host, "Content-Length: x"); status != http.StatusBadRequest {
+		t.Errorf("an invalid length: got %d %q, want 400", status, body)
+	}
+}
+
+func TestOpenNodeRefusesForeignHostNames(t *testing.T) {
+	s := startOpen(t, func(c *Config) { c.AllowedHosts, c.NodeID = []string{"Store.example"}, "n1.lab.example" })
+	caller{}.expectOnAllPaths(t, "--allowed-hosts", s, "pages.example:8778")
+	caller{}.expectOnAllPaths(t, "", s, "localhost:8778")
+	addr := s.listener.Addr().String()
+	for _, host := range []string{
+		"10.0.0.1", "10.0.0.1:80", "[::1]:8778", "[::ffff:127.0.0.1]", "n1:8778", "LOCALHOST.", "a.localhost", "store.EXAMPLE.:1", "n1.lab.example",
+	} {
+		caller{}.expect(t, "", addr, "GET /v1/providers", host)
+	}
+	for _, host := range []string{"localhost.example", "127.0.0.1.example", "a.store.example", "store.example.org", "pages.example."} {
+		caller{}.expect(t, "--allowed-hosts", addr, "GET /v1/providers", host, "X-Forwarded-Host: localhost")
+	}
+	caller{}.expect(t, "--allowed-hosts", addr, "GET http://pages.example/v1/providers", "localhost")
+}
+
+func TestHostNamesThatNeedNoOption(t *testing.T) {
+	proxies, err := forwarded.Trust("127.0.0.1")
+	check(t, err)
+	for name, change := range map[string]func(*Config){
+		"trusted proxy":  func(c *Config) { c.TrustedProxies = proxies },
+		"authentication": func(c *Config) { c.Auth, c.AuthByDefault = auth.NoAuth{}, false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			caller{}.expect(t, "", startOpen(t, change).listener.Addr().String(), "GET /v1/providers", "cloud.example")
+		})
+	}
+	t.Run("certificate", func(t *testing.T) {
+		ca := newAuthority(t)
+		pair := ca.must(ca.NewServer("n1", []string{"127.0.0.1", "*.pods.example"}, time.Now().Add(time.Hour)))
+		c := startSecure(t, 1, func(c *Config) {
+			put(t, c.TLS.Cert, pair.Cert)
+			put(t, c.TLS.Key, pair.Key)
+		})
+		addr := c.servers[0].listener.Addr().String()
+		caller{tls: true}.expect(t, "", addr, "GET /", "n1.pods.example")
+		caller{tls: true}.expect(t, "--allowed-hosts", addr, "GET /", "pages.example")
+	})
+	t.Run("advertised", func(t *testing.T) {
+		a := newAccess(Config{Listen: "api.example:1", Advertise: "peer.example:2", Join: []string{"nodes.example:2"}}, nil)
+		for _, name := range []string{"api.example", "peer.example", "nodes.example"} {
+			if !a.isOwn(name) {
+				t.Errorf("got a refusal of %s, want it to be the node's own name", name)
+			}
+		}
+	})
+}
+
+func TestOpenNodeRefusesPostsOfOtherSites(t *testing.T) {
+	addr := startOpen(t).listener.Addr().String()
+	const post = "POST /v1/node/webhook/test"
+	caller{}.expect(t, "another site", addr, post, addr, "Origin: http://pages.example")
+	caller{}.expect(t, "another site", addr, post, addr, "Origin: null", "Sec-Fetch-Site: cross-site")
+	for _, header := range []string{"Origin: http://" + addr, "User-Agent: curl"} {
+		if status, body := (caller{}).send(t, addr, post, addr, header); status == http.StatusForbidden {
+			t.Errorf("%s: got %d %q, want the request to reach the API", header, status, body)
+		}
+	}
+	caller{}.expect(t, "", addr, "GET /ui/", addr, "Sec-Fetch-Site: cross-site") // a link
+}
+
+func TestAllowedHostsAreNames(t *testing.T) {
+	for name, valid := range map[string]bool{"a.example": true, "a_b.example.": true, "a.example:80": false, "http://a.example": false, "*": false, "": false} {
+		if err := checkAllowedHosts([]string{name}); (err == nil) != valid {
+			t.Errorf("%q: got the error %v, want valid = %v", name, err, valid)
+		}
+	}
+}
+
+// greetPeerPort returns the message with which a peer port rejects the caller, or "".
+func (c caller) greetPeerPort(t *testing.T, addr string) string {
+	t.Helper()
+	conn, err := c.dial(t.Context(), "tcp", addr)
+	check(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, greeting(""))
+	check(t, err)
+	var reply [8]byte // see package raftnet
+	_, err = io.ReadFull(conn, reply[:])
+	check(t, err)
+	if reply[5] == 0 {
+		return ""
+	}
+	message, err := io.ReadAll(conn)
+	check(t, err)
+	return string(message)
+}
+
+func TestDefaultNodeRefusesOtherUnixUsers(t *testing.T) {
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		slowtest.Unable(t, "it takes root on Linux to give a socket to another user")
+	}
+	other := caller{uid: 4711}
+	for name, c := range map[string]struct {
+		change func(*Config)
+		remedy string
+	}{
+		"default":           {func(*Config) {}, "--auth noauth2"},
+		"--auth noauth2":    {func(c *Config) { c.AuthByDefault = false }, ""},
+		"--insecure-listen": {func(c *Config) { c.Insecure = true }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var peerAddr string
+			s := startOpen(t, c.change, func(c *Config) { peerAddr = c.PeerListen })
+			other.expectOnAllPaths(t, c.remedy, s, "localhost")
+			if got := other.greetPeerPort(t, peerAddr); !strings.Contains(got, c.remedy) || (got == "") != (c.remedy == "") {
+				t.Errorf("the peer port: got the rejection %q, want the remedy %q", got, c.remedy)
+			}
+			if got := (caller{}).greetPeerPort(t, peerAddr); got != "" {
+				t.Errorf("the peer port: got the rejection %q for its own user, want none", got)
+			}
+		})
+	}
+	t.Run("TLS", func(t *testing.T) {
+		addr := startSecure(t, 1, func(c *Config) { c.AuthByDefault = true }).servers[0].listener.Addr().String()
+		for _, connection := range []string{"Connection: keep-alive", "Connection: close"} {
+			caller{uid: other.uid, tls: true}.expect(t, "--auth noauth2", addr, "GET /", "localhost", connection)
+			caller{tls: true}.expect(t, "", addr, "GET /", "localhost", connection)
+		}
+	})
+	t.Run("Go client", func(t *testing.T) {
+		c, err := client.New([]string{startOpen(t).URL()}, client.WithHTTPClient(&http.Client{Transport: &http.Transport{DialContext: other.dial}}))
+		check(t, err)
+		defer c.Close()
+		_, err = c.Cluster(t.Context())
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeNotAdmitted || e.Attempts != 1 {
+			t.Errorf("got %#v, want %s after one attempt", err, wire.CodeNotAdmitted)
+		}
+	})
+}
