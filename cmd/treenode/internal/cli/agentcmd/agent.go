@@ -26,6 +26,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/secret"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -122,7 +123,7 @@ func NewAgent() *cobra.Command {
 // warnOfUselessSettings names the variables and patterns that have no effect. They are no errors, because an
 // agent that does not start takes its host out of service.
 func warnOfUselessSettings(cmd *cobra.Command, ignored hardware.Programs) {
-	log := hclog.New(&hclog.LoggerOptions{Output: cmd.ErrOrStderr(), DisableTime: true})
+	log := hclog.New(&hclog.LoggerOptions{Output: secret.Writer{Out: cmd.ErrOrStderr()}, DisableTime: true})
 	cmdutil.WarnUnknownVariables(cmd, log)
 	for _, pattern := range ignored {
 		if strings.ContainsAny(pattern, "|;{}") || strings.IndexAny(pattern, "!^-") == 0 {

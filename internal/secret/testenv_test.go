@@ -1,0 +1,3 @@
+package secret
+
+import _ "github.com/treenode/treenode/internal/testenv"
