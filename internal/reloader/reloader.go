@@ -3,6 +3,10 @@ package reloader
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +14,12 @@ import (
 
 // mismatchPolls is the number of polls for which interdependent files may be invalid without a failure.
 const mismatchPolls = 5
+
+// maxAbsence is how long a file that grants access may be missing, as while a tool replaces it.
+const maxAbsence = 10 * time.Second
+
+// ErrDeleted is wrapped by the failure of a Reloader that has called Revoke.
+var ErrDeleted = errors.New("the file has been missing for ten seconds, so it lets nobody in any more")
 
 // Version is the state of the files at one poll.
 type Version struct {
@@ -31,13 +41,19 @@ type Reloader struct {
 	// Interdependent is set for files that must match but are replaced one at a time, such as a certificate and
 	// its key. A failure then counts only once it has lasted for a few polls.
 	Interdependent bool
+	// AccessFile, if not empty, is the path of the one of the files that lets clients in. Once it has been missing
+	// for ten seconds, Revoke is called, and must act as if the file were empty.
+	AccessFile string
+	Revoke     func() error
 
 	failure atomic.Pointer[error]
 	watched atomic.Bool
 
 	mu                    sync.Mutex
 	applied, seen, failed digest
-	unchangedPolls        int // consecutive polls that have read seen again
+	unchangedPolls        int       // consecutive polls that have read seen again
+	missingSince          time.Time // zero while AccessFile exists
+	revoked               bool      // Revoke was called after the last Apply
 }
 
 // digest identifies a version, or an error from reading it, without keeping any secret in memory.
@@ -67,6 +83,9 @@ func (r *Reloader) Poll(force bool) (reloaded bool, err error) {
 
 func (r *Reloader) poll(force bool) (bool, error) {
 	v, err := r.Read()
+	if r.isDeleted() {
+		err = r.revoke()
+	}
 	if err != nil {
 		v.Content = []byte(err.Error())
 	}
@@ -78,12 +97,12 @@ func (r *Reloader) poll(force bool) (bool, error) {
 	if !force && r.unchangedPolls == 0 {
 		return false, nil
 	}
-	changed := current != r.applied
+	changed := current != r.applied || r.revoked
 	if err == nil && changed {
 		err = v.Apply()
 	}
 	if err == nil {
-		r.applied = current
+		r.applied, r.revoked = current, false
 		r.failure.Store(nil)
 		return changed, nil
 	}
@@ -98,6 +117,32 @@ func (r *Reloader) poll(force bool) (bool, error) {
 		return false, nil
 	}
 	return false, err
+}
+
+// isDeleted reports whether AccessFile has been missing at every poll for maxAbsence.
+func (r *Reloader) isDeleted() bool {
+	if r.AccessFile == "" {
+		return false
+	}
+	if _, err := os.Stat(r.AccessFile); !errors.Is(err, fs.ErrNotExist) {
+		r.missingSince = time.Time{}
+		return false
+	}
+	if r.missingSince.IsZero() {
+		r.missingSince = time.Now()
+	}
+	return time.Since(r.missingSince) >= maxAbsence
+}
+
+// revoke calls Revoke unless that is done, and returns the failure to report.
+func (r *Reloader) revoke() error {
+	if !r.revoked {
+		if err := r.Revoke(); err != nil {
+			return err
+		}
+		r.revoked = true
+	}
+	return fmt.Errorf("%s: %w", r.AccessFile, ErrDeleted)
 }
 
 // Watch polls at the given interval until ctx ends.

@@ -65,7 +65,18 @@ func OpenAPI(f APIFiles, log hclog.Logger) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &API{files}, nil
+	a := &API{files}
+	files.AccessFile, files.Revoke = f.ClientCA, a.distrustClients
+	return a, nil
+}
+
+// distrustClients removes all client CAs, and keeps the node's certificate.
+func (a *API) distrustClients() error {
+	state := a.files.value()
+	state.config, state.clientCAs = state.config.Clone(), nil
+	state.config.ClientCAs = x509.NewCertPool() // nil would mean the system's CAs
+	a.files.current.Store(&state)
+	return nil
 }
 
 func loadAPI(f APIFiles, c contents) (apiState, error) {

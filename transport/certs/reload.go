@@ -91,7 +91,9 @@ func (w *fileSet[T]) read() (reloader.Version, error) {
 
 // report logs the results of a poll, and calls onChange after a reload.
 func (w *fileSet[T]) report(reloaded bool, err error) {
-	if err != nil {
+	if errors.Is(err, reloader.ErrDeleted) {
+		w.log.Error("no client certificate is accepted any more", "error", err)
+	} else if err != nil {
 		w.log.Error("cannot load the changed certificate files; keeping the previous certificates", "error", err)
 	}
 	if reloaded {

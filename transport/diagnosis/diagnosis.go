@@ -56,6 +56,7 @@ func Of(c wire.Cluster, now time.Time) Findings {
 	Lately(c.NodeID, c, &f)
 	Backups(c.NodeID, c.Backups, &f)
 	Files(c, &f)
+	PeerPort(c, &f)
 	return f
 }
 

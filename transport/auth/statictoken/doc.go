@@ -7,5 +7,5 @@
 // token costs one hash. Verified tokens are cached as digests under a per-process key. Both the number
 // of concurrent hashes and the queue for them are limited. Changes to the file take effect within a
 // second; if it becomes unreadable or invalid, the previous entries stay in effect and each distinct
-// error is logged once.
+// error is logged once. A file that has been missing for ten seconds counts as empty.
 package statictoken

@@ -79,7 +79,7 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 	if err != nil {
 		return nil, err
 	}
-	a.reloader = &reloader.Reloader{Name: "tokens", Read: a.read, Report: a.logReload}
+	a.reloader = &reloader.Reloader{Name: "tokens", Read: a.read, Report: a.logReload, AccessFile: path, Revoke: func() error { return a.use(nil) }}
 	if err := a.reloader.Load(); err != nil {
 		return nil, err
 	}
@@ -99,6 +99,11 @@ func (a *Authenticator) apply(text []byte) error {
 	if err != nil {
 		return err
 	}
+	return a.use(entries)
+}
+
+// use replaces the valid tokens.
+func (a *Authenticator) use(entries map[string]*entry) error {
 	verified, err := lru.New[auth.Digest, *entry](maxVerified)
 	if err != nil {
 		return err
@@ -117,9 +122,12 @@ func (a *Authenticator) apply(text []byte) error {
 }
 
 func (a *Authenticator) logReload(reloaded bool, err error) {
-	if err != nil {
+	switch {
+	case errors.Is(err, reloader.ErrDeleted):
+		a.log.Error("revoked all tokens of the token file", "error", err)
+	case err != nil:
 		a.log.Error("cannot read the token file; the previous tokens stay valid", "error", err)
-	} else if reloaded {
+	case reloaded:
 		a.log.Info("reloaded the token file", "tokens", len(a.file.Load().entries))
 	}
 }

@@ -3,11 +3,12 @@ package clustercmd
 import (
 	"slices"
 
+	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// checkProtection reports the nodes that lack backups or encryption although others have them. invited is set for a
-// cluster made by "treenode init", in which all nodes should have backups.
+// checkProtection reports the nodes that lack backups or encryption although others have them, and those with an open
+// peer port. invited is set for a cluster made by "treenode init", in which all nodes should have backups.
 func checkProtection(nodes []wire.Cluster, invited bool, f *findings) {
 	encrypts := func(n wire.Cluster) bool { return n.Encryption != nil && n.Encryption.Active != "" }
 	wantEncryption := slices.ContainsFunc(nodes, encrypts)
@@ -16,6 +17,7 @@ func checkProtection(nodes []wire.Cluster, invited bool, f *findings) {
 		f.OK("backup", "", "not checked, because automatic backups are off; the option backup_dir turns them on")
 	}
 	for _, n := range nodes {
+		diagnosis.PeerPort(n, f)
 		if wantBackups && n.Backups == nil {
 			f.Bad(verdictWarn, "backup", n.NodeID, "automatic backups are off on this node",
 				"set backup_dir in its options, and restart it (see docs/operating/automatic-backups.md, \"Turn them on or off\")")

@@ -18,6 +18,7 @@ func TestNodesThatLackProtection(t *testing.T) {
 		"all have both":   {[]wire.Cluster{full, full}, true, nil},
 		"one lacks both":  {[]wire.Cluster{full, bare}, false, []string{"warn backup bare", "warn encryption bare"}},
 		"a single server": {[]wire.Cluster{bare}, true, []string{"warn backup bare"}},
+		"open peer port":  {[]wire.Cluster{{NodeID: "open", PeerPortOpen: true}, bare}, false, []string{"ok backup ", "fail peer port open"}},
 		"set up by hand":  {[]wire.Cluster{bare}, false, []string{"ok backup "}},
 	} {
 		var f findings

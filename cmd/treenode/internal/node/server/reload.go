@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -67,7 +68,11 @@ func (files *reloadedFiles) watch(ctx context.Context, interval time.Duration) {
 func (files *reloadedFiles) problems() (all []wire.FileProblem) {
 	for _, f := range files.all {
 		if err := f.Failure(); err != nil {
-			all = append(all, wire.FileProblem{Config: f.Name, Code: wire.FileReloadFailed, Message: fmt.Sprintf("%.2000s", err)})
+			code := wire.FileReloadFailed
+			if errors.Is(err, reloader.ErrDeleted) {
+				code = wire.FileDeleted
+			}
+			all = append(all, wire.FileProblem{Config: f.Name, Code: code, Message: fmt.Sprintf("%.2000s", err)})
 		}
 	}
 	if p := files.peerCerts; p != nil {
