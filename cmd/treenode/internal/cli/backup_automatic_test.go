@@ -16,7 +16,8 @@ import (
 	"github.com/treenode/treenode/internal/slowtest"
 )
 
-// An encrypted node writes an archive by itself. doctor reports it, and only its key opens it.
+// An encrypted node writes an archive by itself, and doctor reports it. Only the key opens that archive, or one from
+// "treenode backup" without --plain.
 func TestAutomaticBackup(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -47,8 +48,23 @@ func TestAutomaticBackup(t *testing.T) {
 			t.Fatalf("doctor printed\n%s\nwant %q", out, reported)
 		}
 	}
-	file := filepath.Join(backups, dirEntries(t, backups)[0])
-	for _, args := range [][]string{{"inspect", file}, {"restore", file, "--node-id", "n1", "--data-dir", filepath.Join(dir, "restored")}} {
+	automatic, manual, plain := filepath.Join(backups, dirEntries(t, backups)[0]), filepath.Join(dir, "manual"), filepath.Join(dir, "plain")
+	for _, c := range []struct {
+		args []string
+		want string
+	}{
+		{[]string{"backup", manual, "--endpoint", s.URL()}, `with the key "april"`},
+		{[]string{"backup", plain, "--plain", "--endpoint", s.URL()}, "checksums match"},
+		{[]string{"inspect", plain}, "every invariant holds"},
+	} {
+		if out, stderr, code := run(t, "", c.args...); code != cmdutil.ExitOK || !strings.Contains(out, c.want) {
+			t.Errorf("%q: got exit code %d and\n%s%s\nwant success and %q", c.args, code, out, stderr, c.want)
+		}
+	}
+	for _, args := range [][]string{
+		{"inspect", automatic}, {"restore", automatic, "--node-id", "n1", "--data-dir", t.TempDir()},
+		{"inspect", manual}, {"restore", manual, "--node-id", "n1", "--data-dir", t.TempDir()},
+	} {
 		if _, stderr, code := run(t, "", args...); code != cmdutil.ExitUsage || !strings.Contains(stderr, "april") {
 			t.Errorf("%s without the key: got exit code %d and %q, want %d and the key's name", args[0], code, stderr, cmdutil.ExitUsage)
 		}

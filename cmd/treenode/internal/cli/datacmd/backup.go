@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cluster/archive"
+	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -28,19 +30,38 @@ type BackupResult struct {
 	archive.Content
 }
 
+// SealedBackupResult is the output of "treenode backup" for an encrypted archive, whose content it can't read.
+type SealedBackupResult struct {
+	File  string `json:"file"`
+	Bytes int64  `json:"bytes"`
+	// Key and Fingerprint identify the key that opens the archive.
+	Key         string `json:"key"`
+	Fingerprint string `json:"fingerprint"`
+}
+
+// received describes a downloaded archive. If key is not zero, the archive is encrypted, and only content.Bytes is known.
+type received struct {
+	content archive.Content
+	key     atrest.Ref
+}
+
+// backupFunc is client.Client.Backup or PlainBackup.
+type backupFunc func(context.Context, io.Writer) error
+
 // NewBackup returns the "backup" command.
 func NewBackup() *cobra.Command {
-	var force bool
+	var force, plain bool
 	cmd := session.AddFlags(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write an archive of the whole state",
 		Long: "Write the whole state to a file, from any node, while clients keep writing. The\n" +
 			"archive has every change that was acknowledged before the command started. If\n" +
 			"the cluster has no leader, --consistency stale takes what one node has.\n\n" +
-			"The file appears only when it is complete, verified and on disk, with mode\n" +
-			"0600. An existing file is replaced only with --force. With - the archive goes\n" +
-			"to standard output; discard it if the command fails.\n\n" +
-			"This archive is not encrypted: pipe it through age or gpg before it leaves the\n" +
+			"The file appears only when it is complete and on disk, with mode 0600. An\n" +
+			"existing file is replaced only with --force. With - the archive goes to\n" +
+			"standard output; discard it if the command fails.\n\n" +
+			"A node that encrypts its data encrypts the archive with its active key, unless\n" +
+			"you add --plain. Pipe a plain archive through age or gpg before it leaves the\n" +
 			"machine. \"treenode inspect\" verifies an archive, and \"treenode restore\" creates\n" +
 			"a new cluster from it. For hourly backups, see \"treenode serve --backup-dir\".",
 		Example: "  treenode backup /var/backups/monday.archive\n" +
@@ -54,31 +75,36 @@ func NewBackup() *cobra.Command {
 				return err
 			}
 			defer s.Close()
-			if args[0] == standardStream {
-				return backupToStream(cmd.Context(), s)
+			backup := s.Backup
+			if plain {
+				backup = s.PlainBackup
 			}
-			return backupToFile(cmd.Context(), s, args[0], force)
+			if args[0] == standardStream {
+				return backupToStream(cmd.Context(), s, backup)
+			}
+			return backupToFile(cmd.Context(), s, backup, args[0], force)
 		},
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "replace an existing file")
+	cmd.Flags().BoolVar(&plain, "plain", false, "write an archive that needs no key, even if the node encrypts its data")
 	return cmd
 }
 
-func backupToStream(ctx context.Context, s *session.Session) error {
+func backupToStream(ctx context.Context, s *session.Session, backup backupFunc) error {
 	out := s.Cmd.OutOrStdout()
 	if render.IsTerminal(out) {
 		return cmdutil.Usagef("refusing to write an archive to a terminal: name a file, or use a pipe")
 	}
-	c, err := download(ctx, s, out)
+	c, err := download(ctx, s, backup, out)
 	if err != nil {
 		return err
 	}
 	s.Cmd.SetOut(s.Cmd.ErrOrStderr())
-	return showArchive(s, BackupResult{standardStream, c})
+	return showArchive(s, standardStream, c)
 }
 
 // backupToFile writes the archive atomically: path appears only once it is complete and synced.
-func backupToFile(ctx context.Context, s *session.Session, path string, force bool) (err error) {
+func backupToFile(ctx context.Context, s *session.Session, backup backupFunc, path string, force bool) (err error) {
 	if err := checkOverwrite(path, force); err != nil {
 		return err
 	}
@@ -90,7 +116,7 @@ func backupToFile(ctx context.Context, s *session.Session, path string, force bo
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	defer func() { err = errors.Join(err, f.Drop()) }()
-	c, err := download(ctx, s, f)
+	c, err := download(ctx, s, backup, f)
 	if err != nil {
 		return err
 	}
@@ -103,7 +129,7 @@ func backupToFile(ctx context.Context, s *session.Session, path string, force bo
 	if err := f.Place(); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
-	return showArchive(s, BackupResult{path, c})
+	return showArchive(s, path, c)
 }
 
 // checkOverwrite returns an error if path exists, unless it is a regular file and force is set.
@@ -122,24 +148,24 @@ func checkOverwrite(path string, force bool) error {
 	return cmdutil.Usagef("%s is not a regular file", path)
 }
 
-// download streams an archive to a writer, verifying its checksums on the way.
-func download(ctx context.Context, s *session.Session, to io.Writer) (archive.Content, error) {
+// download streams an archive to a writer, and checks it on the way.
+func download(ctx context.Context, s *session.Session, backup backupFunc, to io.Writer) (received, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var bytes atomic.Int64
 	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "receiving: " + sizeText(bytes.Load()) })
 	defer stopProgress()
 	from, into := io.Pipe()
-	received := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
-		err := s.Backup(ctx, into)
+		err := backup(ctx, into)
 		_ = into.CloseWithError(err) // never fails
-		received <- err
+		done <- err
 	}()
 	counter := &countingWriter{to: to, bytes: &bytes}
-	c, err := archive.Verify(io.TeeReader(from, counter))
+	c, err := checkArchive(io.TeeReader(from, counter))
 	_ = from.CloseWithError(errors.New("the program that reads the archive has stopped")) // never fails
-	downloadErr := <-received
+	downloadErr := <-done
 	var clientErr *client.Error
 	switch {
 	case counter.err != nil:
@@ -150,6 +176,26 @@ func download(ctx context.Context, s *session.Session, to io.Writer) (archive.Co
 		return c, fmt.Errorf("reading the archive from the node: %w", err)
 	}
 	return c, err
+}
+
+// checkArchive reads a whole archive, and verifies its checksums. Those of an encrypted one need the key: that it is
+// complete follows from the end of the HTTP response.
+func checkArchive(from io.Reader) (received, error) {
+	in := bufio.NewReader(from)
+	head, err := in.Peek(atrest.StreamHeadMax)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return received{}, err
+	}
+	key, _, sealed, err := atrest.StreamHead(head)
+	if err != nil {
+		return received{}, fmt.Errorf("%w: %w", archive.ErrDamaged, err)
+	}
+	if !sealed {
+		content, err := archive.Verify(in)
+		return received{content: content}, err
+	}
+	size, err := io.Copy(io.Discard, in)
+	return received{archive.Content{Bytes: size}, key}, err
 }
 
 // countingWriter counts the bytes written and remembers the last write error.
@@ -169,8 +215,20 @@ func (k *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func showArchive(s *session.Session, a BackupResult) error {
-	return s.Show(a, func(out io.Writer) error { return render.Pairs(out, a.pairs()) })
+func showArchive(s *session.Session, path string, r received) error {
+	if r.key.IsPlain() {
+		a := BackupResult{path, r.content}
+		return s.Show(a, func(out io.Writer) error { return render.Pairs(out, a.pairs()) })
+	}
+	a := SealedBackupResult{path, r.content.Bytes, r.key.Name, r.key.ID.String()}
+	return s.Show(a, func(out io.Writer) error {
+		return render.Pairs(out, [][]string{
+			{"archive", a.File},
+			{"size", fmt.Sprintf("%s (%d bytes)", sizeText(a.Bytes), a.Bytes)},
+			{"encrypted", "with the key " + r.key.String() + "; keep that key for as long as the archive"},
+			{"to verify", "treenode inspect ARCHIVE --encryption-key-file FILE"},
+		})
+	})
 }
 
 func (a BackupResult) pairs() [][]string {

@@ -13,8 +13,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
-	"github.com/treenode/treenode/cmd/treenode/internal/node/autobackup"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/sealedarchive"
 )
 
 // ArchiveReport is the output of "treenode inspect" for an archive.
@@ -62,7 +62,7 @@ func readArchive(s *session.Session, path string, keys *atrest.Keys) (archive.Co
 	var bytes atomic.Int64
 	stopProgress := render.ProgressFunc(s.Cmd.ErrOrStderr(), func() string { return "reading: " + sizeText(bytes.Load()) })
 	defer stopProgress()
-	c, v, err := autobackup.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}), keys)
+	c, v, err := sealedarchive.Read(io.TeeReader(from, &countingWriter{to: io.Discard, bytes: &bytes}), keys)
 	switch {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		err = cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", path, err)

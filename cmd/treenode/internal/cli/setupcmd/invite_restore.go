@@ -13,9 +13,9 @@ import (
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
-	"github.com/treenode/treenode/cmd/treenode/internal/node/autobackup"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/sealedarchive"
 )
 
 // readFiles puts the encryption keys and the archive into the request, if they were given.
@@ -40,7 +40,7 @@ func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
 		return cmdutil.Usagef("--restore: %w", err)
 	}
 	defer f.Close() //nolint:errcheck // only read
-	content, view, err := autobackup.Read(f, keys)
+	content, view, err := sealedarchive.Read(f, keys)
 	switch {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		return cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", o.restore, err)

@@ -23,6 +23,7 @@ import (
 	"github.com/treenode/treenode/cluster/disk"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/sealedarchive"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -268,16 +269,16 @@ func TestEncryption(t *testing.T) {
 		if bytes.Contains(file, []byte(testProvider)) || bytes.Contains(file, []byte(testCluster)) {
 			t.Error("the archive contains plain text")
 		}
-		content, view, err := Read(bytes.NewReader(file), keys)
+		content, view, err := sealedarchive.Read(bytes.NewReader(file), keys)
 		check(t, err)
 		if content.ClusterID != testCluster || view.Tree.NumProviders() != 1 {
 			t.Errorf("got %+v, want one provider of cluster %s", content, testCluster)
 		}
-		if _, _, err := Read(bytes.NewReader(file), nil); !errors.As(err, new(*atrest.MissingKeyError)) {
+		if _, _, err := sealedarchive.Read(bytes.NewReader(file), nil); !errors.As(err, new(*atrest.MissingKeyError)) {
 			t.Errorf("without keys: got %v, want a missing key", err)
 		}
 		for _, length := range []int{20, len(file) - 1} {
-			if _, _, err := Read(bytes.NewReader(file[:length]), keys); !errors.Is(err, archive.ErrDamaged) {
+			if _, _, err := sealedarchive.Read(bytes.NewReader(file[:length]), keys); !errors.Is(err, archive.ErrDamaged) {
 				t.Errorf("the first %d bytes: got %v, want %v", length, err, archive.ErrDamaged)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster/disk"
 	"github.com/treenode/treenode/cluster/wholefile"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/internal/sealedarchive"
 )
 
 // Like a snapshot, an archive is synced in chunks, so that a flush of the log never waits for more than
@@ -33,13 +34,13 @@ func (k *Keeper) write(ctx context.Context, path string, h archive.Header, v *fs
 	defer func() { err = errors.Join(err, f.Drop()) }()
 	keys := k.config.Keys.Keys()
 	w := &carefulWriter{ctx: ctx, file: f.File, disk: k.config.Disk, chunkStart: time.Now()}
-	if err := encode(w, keys.Active(), h, v); err != nil {
+	if err := sealedarchive.Write(w, keys.Active(), h, v); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	if err := verify(io.NewSectionReader(f, 0, w.written), keys); err != nil {
+	if err := sealedarchive.Verify(io.NewSectionReader(f, 0, w.written), keys); err != nil {
 		return fmt.Errorf("verifying the new archive: %w", err)
 	}
 	return f.Place()

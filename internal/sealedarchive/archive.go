@@ -1,4 +1,4 @@
-package autobackup
+package sealedarchive
 
 import (
 	"errors"
@@ -15,8 +15,8 @@ import (
 // that an archive can be renamed.
 const encryptionContext = "archive"
 
-// encode writes an archive, which is encrypted unless key is nil.
-func encode(to io.Writer, key *atrest.Key, h archive.Header, v *fsm.View) error {
+// Write writes an archive, which is encrypted unless key is nil.
+func Write(to io.Writer, key *atrest.Key, h archive.Header, v *fsm.View) error {
 	if key == nil {
 		return archive.Write(to, h, v)
 	}
@@ -47,8 +47,8 @@ func Read(from io.Reader, keys *atrest.Keys) (archive.Content, *fsm.View, error)
 	return content, view, err
 }
 
-// verify checks an archive's checksums in constant memory.
-func verify(from io.Reader, keys *atrest.Keys) error {
+// Verify checks an archive's checksums in constant memory.
+func Verify(from io.Reader, keys *atrest.Keys) error {
 	plain, err := atrest.Open(from, keys, encryptionContext)
 	if err != nil {
 		return err
