@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/redact"
 )
 
 // microversion is the Placement API version of all requests.
@@ -54,8 +55,8 @@ func (t *Target) Check() error {
 		}
 		u, err := url.Parse(strings.TrimRight(text, "/"))
 		isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
-		if !isHTTP || u.Host == "" || u.RawQuery != "" || u.User != nil {
-			return fmt.Errorf("%q is not a URL of the form http[s]://host[:port][/path]", text)
+		if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
+			return fmt.Errorf("%q is not a URL of the form http[s]://host[:port][/path]", redact.URL(text))
 		}
 		t.bases = append(t.bases, u)
 	}

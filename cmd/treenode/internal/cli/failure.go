@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/internal/redact"
 )
 
 // Kinds of local errors, in addition to those of the API.
@@ -32,8 +33,9 @@ type errorOutput struct {
 	} `json:"error"`
 }
 
-// printError prints err in the command's output format.
+// printError prints err in the command's output format. An error may quote a URL that was given in the wrong place.
 func printError(out io.Writer, format string, err error) {
+	err = &cmdutil.MessageError{Text: redact.Credentials(err.Error()), Err: err}
 	if format != "json" && format != "yaml" {
 		fmt.Fprintln(out, "treenode:", err)
 		return
@@ -48,7 +50,7 @@ func printError(out io.Writer, format string, err error) {
 	var failed *client.Error
 	if errors.As(err, &failed) {
 		f.Error.Kind = string(failed.Kind)
-		f.Error.Message = failed.Message
+		f.Error.Message = redact.Credentials(failed.Message)
 		f.Error.WireError = failed.WireError
 	}
 	write := render.JSON

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -44,7 +45,7 @@ func diagnoseConnection(err error, endpoints ...string) (found, fix string) {
 			continue
 		}
 		if proxy, parseErr := http.ProxyFromEnvironment(&http.Request{URL: u}); parseErr == nil && proxy != nil {
-			return "the proxy " + proxy.Redacted() + " is used for " + u.Host + ": " + err.Error(),
+			return "the proxy " + redact.URL(proxy.String()) + " is used for " + u.Host + ": " + err.Error(),
 				"the node may be running: set NO_PROXY=" + u.Hostname() + ", and try again"
 		}
 	}

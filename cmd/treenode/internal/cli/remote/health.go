@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	neturl "net/url"
 	"path"
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -42,6 +44,9 @@ func checkReady(ctx context.Context, c *http.Client, url, cluster string) (wire.
 		return wire.Ready{}, err
 	}
 	resp, err := c.Do(r)
+	if failed, ok := errors.AsType[*neturl.Error](err); ok {
+		failed.URL = redact.URL(failed.URL)
+	}
 	if err != nil {
 		return wire.Ready{}, err
 	}
@@ -76,7 +81,7 @@ func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
 type pathError string
 
 func (e pathError) Error() string {
-	return fmt.Sprintf("the endpoint %s is not a node's address; remove /%s from its end", string(e), path.Base(string(e)))
+	return fmt.Sprintf("the endpoint %s is not a node's address; remove /%s from its end", redact.URL(string(e)), path.Base(string(e)))
 }
 
 func endsInAPIOrPage(endpoint string) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/node/server"
 	"github.com/treenode/treenode/fsm/candidates"
+	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/transport/policy"
 )
 
@@ -56,7 +57,7 @@ func (p *placementFlags) apply(c *server.Config, authMode string) error {
 	}
 	for _, origin := range p.origins {
 		if u, err := url.Parse(origin); origin != "*" && (err != nil || u.Scheme == "" || u.Host == "" || u.Path != "") {
-			return cmdutil.SettingErrorf("cors-origin", "%q is not scheme://host[:port]", origin)
+			return cmdutil.SettingErrorf("cors-origin", "%q is not scheme://host[:port]", redact.URL(origin))
 		}
 	}
 	if p.maxSearches < 0 {

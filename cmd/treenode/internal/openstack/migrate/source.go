@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/internal/redial"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -108,19 +109,10 @@ func OpenSource(ctx context.Context, c SourceConfig) (*Source, error) {
 	u, err := url.Parse(rawURL)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
-		return nil, fmt.Errorf("source %q is not a URL of the form http(s)://host[:port][/path]", excerpt(redactUser(rawURL)))
+		return nil, fmt.Errorf("source %q is not a URL of the form http(s)://host[:port][/path]", excerpt(redact.URL(rawURL)))
 	}
 	s.base = strings.TrimRight(u.String(), "/")
 	return s, s.negotiate(ctx)
-}
-
-// redactUser removes everything before the last @ from an invalid URL, since that
-// may contain a password.
-func redactUser(s string) string {
-	if i := strings.LastIndex(s, "@"); i >= 0 {
-		return "…" + s[i:]
-	}
-	return s
 }
 
 // URL returns the source's base URL.
@@ -148,7 +140,7 @@ func (s *Source) negotiate(ctx context.Context) error {
 		return fmt.Errorf("%s: its newest API version, %q, is not of the form 1.N", s.base, excerpt(root.Versions[0].Max))
 	}
 	if newest < minMicroversion {
-		return fmt.Errorf("%s supports Placement only up to 1.%d; the import needs 1.%d (the Stein release)", s.base, newest, minMicroversion)
+		return fmt.Errorf("%s supports Placement only up to 1.%d; the import needs 1.%d (the Rocky release)", s.base, newest, minMicroversion)
 	}
 	s.minor = min(newest, maxMicroversion)
 	return nil
