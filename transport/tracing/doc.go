@@ -14,7 +14,8 @@
 //
 // # Known limits
 //
-// Spans wait in a bounded queue and are dropped if the collector falls behind. A
+// Spans wait in a bounded queue and are dropped if the collector falls behind, or
+// asks for a long pause with Retry-After, which is obeyed for up to an hour. A
 // batch that the collector rejects is not retried. A client can force all its
 // requests to be sampled. If a command takes several attempts, the spans of all
 // attempts have the same parent.

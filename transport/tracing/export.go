@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,6 +16,8 @@ import (
 
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/treenode/treenode/internal/redact"
 )
 
 const (
@@ -39,6 +42,8 @@ type collector struct {
 	gzip           bool
 	client         *http.Client
 	initialBackoff time.Duration
+	// notBefore is the end of the latest Retry-After. It holds for later batches too. The batch processor sends one at a time.
+	notBefore time.Time
 }
 
 // parseEndpoint validates a collector's URL. Unless asIs is set, it adds the
@@ -47,7 +52,7 @@ func parseEndpoint(rawURL string, asIs bool) (string, error) {
 	u, err := url.Parse(rawURL)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("%q is not a URL of the form http://host:port or https://host:port", rawURL)
+		return "", fmt.Errorf("%q is not a URL of the form http://host:port or https://host:port", redact.URL(rawURL))
 	}
 	if !asIs && (u.Path == "" || u.Path == "/") {
 		u.Path = tracesPath
@@ -64,7 +69,7 @@ func newCollector(url string, c Config) *collector {
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse // do not send headers or spans to another server
 		},
-	}, minBackoff}
+	}, minBackoff, time.Time{}}
 }
 
 // Start implements otlptrace.Client.
@@ -93,19 +98,31 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		}
 		body = compressed.Bytes()
 	}
+	if !sleep(ctx, time.Until(c.notBefore)) {
+		return fmt.Errorf("the trace collector at %s has asked for a pause until %s", redact.URL(c.url), c.notBefore.Format(time.RFC3339))
+	}
 	for backoff := c.initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		retry, err := c.post(ctx, body)
 		if err == nil || !retry {
 			return err
 		}
 		// Add jitter, because several nodes may be retrying the same collector.
-		timer := time.NewTimer(backoff/2 + rand.N(backoff)) //nolint:gosec // not secret
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if !sleep(ctx, max(backoff/2+rand.N(backoff), time.Until(c.notBefore))) { //nolint:gosec // not secret
 			return err
 		}
+	}
+}
+
+// sleep waits for d, and reports whether ctx has lasted that long.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return true
+	}
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -122,19 +139,24 @@ func (c *collector) post(ctx context.Context, body []byte) (retry bool, err erro
 		request.Header.Set("Content-Encoding", "gzip")
 	}
 	resp, err := c.client.Do(request)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL = redact.URL(failed.URL)
+	}
 	if err != nil {
 		return true, err
 	}
-	defer resp.Body.Close()                                                                       //nolint:errcheck // read, or not wanted
-	if _, err := io.CopyN(io.Discard, resp.Body, maxResponseBytes); err != nil && err != io.EOF { //nolint:errorlint // CopyN returns it as it is
+	defer resp.Body.Close() //nolint:errcheck // read, or not wanted
+	content, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
 		return true, err
 	}
 	if resp.StatusCode/100 == 2 {
-		return false, nil
+		return false, partialSuccess(content)
 	}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		retry = true
+		c.notBefore = time.Now().Add(retryAfter(resp.Header))
 	}
-	return retry, fmt.Errorf("the trace collector at %s returned status %s", c.url, resp.Status)
+	return retry, fmt.Errorf("the trace collector at %s returned status %s", redact.URL(c.url), resp.Status)
 }

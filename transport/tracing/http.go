@@ -3,6 +3,7 @@ package tracing
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -38,7 +39,9 @@ func Route(ctx context.Context, route, requestID string) {
 		return
 	}
 	s.SetName(route)
-	s.SetAttributes(attribute.String("http.route", route))
+	if i := strings.IndexByte(route, '/'); i >= 0 { // the attribute has no method, and is absent if no route matches
+		s.SetAttributes(attribute.String("http.route", route[i:]))
+	}
 	if requestID != "" {
 		s.SetAttributes(attribute.String("treenode.request_id", requestID))
 	}

@@ -3,6 +3,7 @@ package tracing
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net/http"
 	"time"
 
@@ -74,7 +75,7 @@ func New(c Config) (*Tracing, error) {
 		processor = sdktrace.NewBatchSpanProcessor(otlptrace.NewUnstarted(newCollector(url, c)))
 	}
 	if c.Logger != nil {
-		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { c.Logger.Warn("cannot export trace spans; they are dropped", "error", err) }))
+		otel.SetErrorHandler(otel.ErrorHandlerFunc(c.logFailure))
 	}
 	options := []sdktrace.TracerProviderOption{
 		sdktrace.WithSpanProcessor(processor),
@@ -85,6 +86,15 @@ func New(c Config) (*Tracing, error) {
 	}
 	provider := sdktrace.NewTracerProvider(options...)
 	return &Tracing{provider: provider, tracer: provider.Tracer("github.com/treenode/treenode")}, nil
+}
+
+// logFailure logs an error of the exporter.
+func (c *Config) logFailure(err error) {
+	if partial, ok := errors.AsType[*partialSuccessError](err); ok && partial.rejected == 0 {
+		c.Logger.Warn("the trace collector has accepted spans with a warning", "warning", partial.message)
+		return
+	}
+	c.Logger.Warn("cannot export trace spans; they are dropped", "error", err)
 }
 
 // attributes returns the resource attributes of every span: the node's ID and

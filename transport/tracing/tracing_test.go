@@ -251,6 +251,15 @@ func TestExport(t *testing.T) {
 		if s.GetName() != "GET /x" || s.GetStatus().GetCode() != tracepb.Status_STATUS_CODE_ERROR {
 			t.Errorf("span %v", s)
 		}
+		route := ""
+		for _, a := range s.GetAttributes() {
+			if a.GetKey() == "http.route" {
+				route = a.GetValue().GetStringValue()
+			}
+		}
+		if route != "/x" {
+			t.Errorf("got the http.route %q, want /x", route)
+		}
 	case <-ctx.Done():
 		t.Fatal("nothing came")
 	}
