@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -80,8 +81,20 @@ func post(ctx context.Context, address, text string) error {
 	if resp.StatusCode/100 == 2 {
 		return nil
 	}
-	seconds, _ := strconv.ParseInt(resp.Header.Get("Retry-After"), 10, 32) // without a number, the usual backoff applies
-	return &statusError{status: resp.StatusCode, retryAfter: min(time.Duration(seconds)*time.Second, maxRetryAfter)}
+	wait, _ := strconv.ParseInt(resp.Header.Get("Retry-After"), 10, 32) // without a number, the usual backoff applies
+	return &statusError{status: resp.StatusCode, retryAfter: min(time.Duration(wait)*retryAfterUnit(req.URL), maxRetryAfter)}
+}
+
+// oldDiscordWebhook matches the host and path of a webhook of Discord's API before version 8. The addresses that Discord
+// hands out name no version, and get version 6.
+var oldDiscordWebhook = lazyregexp.New(`^(\w+\.)?discord(app)?\.com/api/(v[1-7]/)?webhooks/`)
+
+// retryAfterUnit returns the unit of a receiver's Retry-After.
+func retryAfterUnit(receiver *url.URL) time.Duration {
+	if oldDiscordWebhook.MatchString(strings.ToLower(receiver.Hostname()) + receiver.Path) {
+		return time.Millisecond
+	}
+	return time.Second
 }
 
 // withoutAddress replaces an error of package http, because its text has the URL or the host.
