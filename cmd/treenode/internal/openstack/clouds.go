@@ -174,8 +174,8 @@ func (s *settings) mergeCloud(cloud document.Value, region string) error {
 	return nil
 }
 
-// mergeScalars adds the scalar entries of section exactly as typed, and returns the
-// other entries.
+// mergeScalars adds the scalar entries of section exactly as typed, and a list of
+// interfaces with commas. It returns the other entries.
 func (s *settings) mergeScalars(section document.Value) (rest map[string]document.Value, err error) {
 	keys, err := section.Keys()
 	if err != nil {
@@ -183,9 +183,22 @@ func (s *settings) mergeScalars(section document.Value) (rest map[string]documen
 	}
 	rest = map[string]document.Value{}
 	for key, value := range keys {
+		name := strings.ReplaceAll(key, "-", "_")
 		if text, ok := value.Text(); ok {
-			s.values[strings.ReplaceAll(key, "-", "_")] = text
-		} else {
+			s.values[name] = text
+			continue
+		}
+		_, isList := value.List()
+		switch {
+		case isList && (name == "interface" || name == "endpoint_type"):
+			var interfaces []string
+			if err := value.Into(&interfaces); err != nil {
+				return nil, err
+			}
+			s.values[name] = strings.Join(interfaces, ",")
+		case isList && slices.Contains(envSettings, name):
+			return nil, value.Refuse("must be one value, not a list")
+		default:
 			rest[key] = value
 		}
 	}
@@ -215,6 +228,9 @@ func (s *settings) selectRegion(regions document.Value, wanted string) (override
 		if wanted == "" || wanted == name {
 			s.values["region_name"] = name
 			return overrides, nil
+		}
+		if s.values["region_name"] == "" {
+			s.values["region_name"] = name // for checkTarget, if no entry matches
 		}
 		overrides = document.Value{}
 	}

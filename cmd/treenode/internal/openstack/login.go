@@ -2,6 +2,7 @@ package openstack
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -31,11 +32,13 @@ const (
 // Login gets tokens from Keystone and finds the Placement service in its catalogue.
 // It is safe for concurrent use.
 type Login struct {
-	url                       string // ends with /v3
-	auth                      any    // the token request; contains the secret
-	region, endpointInterface string
-	cacert, cert, key         string
-	profile                   string // vendor profile, which is not supported
+	url               string // ends with /v3
+	auth              any    // the token request; contains the secret
+	unscoped          bool   // Keystone chooses the project
+	region            string
+	interfaces        []string // the preferred one first
+	cacert, cert, key string
+	profile           string // vendor profile, which is not supported
 
 	mu               sync.Mutex
 	token            string
@@ -117,21 +120,33 @@ func (l *Login) logIn(ctx context.Context, h *http.Client) error {
 	if l.token == "" {
 		return fmt.Errorf("keystone: %s did not return a token", l.url)
 	}
-	l.noEndpointReason = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, l.endpointInterface, serviceType)
+	l.noEndpointReason = fmt.Sprintf("the catalogue of %s has no %s endpoint of type %s", l.url, strings.Join(l.interfaces, " or "), serviceType)
 	if l.region != "" {
 		l.noEndpointReason += " in region " + l.region
 	}
-	for _, service := range tokenResp.Token.Catalog {
+	if l.unscoped && len(tokenResp.Token.Catalog) == 0 {
+		l.noEndpointReason += "; the user may have no default project: set OS_PROJECT_NAME, or project_name in the cloud's entry"
+	}
+	for _, name := range l.interfaces {
+		l.endpoint = cmp.Or(l.endpoint, l.findEndpoint(&tokenResp, name))
+	}
+	return nil
+}
+
+// findEndpoint returns the first URL of the Placement service that has the given
+// interface and is in l's region, or "".
+func (l *Login) findEndpoint(resp *tokenResponse, name string) string {
+	for _, service := range resp.Token.Catalog {
 		if service.Type != serviceType {
 			continue
 		}
 		for _, e := range service.Endpoints {
-			if e.Interface == l.endpointInterface && (l.region == "" || l.region == e.Region || l.region == e.RegionID) && l.endpoint == "" {
-				l.endpoint = e.URL
+			if e.Interface == name && (l.region == "" || l.region == e.Region || l.region == e.RegionID) {
+				return e.URL
 			}
 		}
 	}
-	return nil
+	return ""
 }
 
 // Error is an unsuccessful response from Keystone.

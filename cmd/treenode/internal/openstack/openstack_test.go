@@ -56,6 +56,7 @@ func TestFind(t *testing.T) {
 		"region.yaml": "clouds: {m: {auth: {auth_url: 'http://m', username: amy, password: p, project_name: first}, " +
 			"regions: [{name: two, values: {auth: {username: amy-two, project_name: second}}}]}}",
 		"vendor.yaml": "clouds: {vendor: {profile: bigcloud, auth: {username: u, password: p}}}",
+		"list.yaml":   "clouds: {mine: {region_name: [a, b]}}",
 		"broken.yaml": "clouds: {mine: {auth: s3cret",
 	})
 	password := func(user, scope string) string {
@@ -89,6 +90,18 @@ func TestFind(t *testing.T) {
 			password(`{"domain":{"id":"default"},"name":"u","password":"p"}`, `{"project":{"id":"i"}}`),
 		},
 		{"vendor", []string{"OS_CLIENT_CONFIG_FILE=" + home + "/vendor.yaml"}, "", "profile bigcloud is not supported"},
+		{"east", []string{"OS_AUTH_URL=https://k/identity/v3/", "OS_REGION_NAME=one"}, "https://k/identity/v3", password(`{"domain":{"name":"Default"},"name":"nova","password":"0123"}`, project)},
+		{"east", []string{"OS_AUTH_URL=https://other", "OS_REGION_NAME=two"}, "", "contradicted by OS_AUTH_URL and OS_REGION_NAME"},
+		{"", []string{"OS_CLOUD=east", "OS_AUTH_URL=https://other"}, "", "contradicted by OS_AUTH_URL"},
+		{"east", []string{"OS_PLACEMENT_ENDPOINT_OVERRIDE=https://other"}, "", "contradicted by OS_PLACEMENT_ENDPOINT_OVERRIDE"},
+		{"west", []string{"OS_REGION_NAME=w3"}, "", "contradicted by OS_REGION_NAME"},
+		{ // Keystone chooses the user's default project
+			"", []string{"OS_AUTH_URL=http://k", "OS_USER_ID=u", "OS_PASSWORD=p"}, "http://k/v3",
+			`{"identity":{"methods":["password"],"password":{"user":{"id":"u","password":"p"}}}}`,
+		},
+		{"", []string{"OS_AUTH_URL=http://k", "OS_USER_ID=u", "OS_PASSWORD=p", "OS_DOMAIN_ID=d"}, "http://k/v3", password(`{"id":"u","password":"p"}`, `{"domain":{"id":"d"}}`)},
+		{"mine", []string{"OS_CLIENT_CONFIG_FILE=" + home + "/list.yaml"}, "", "must be one value"},
+		{"", []string{"OS_AUTH_URL=http://k?key=s3cret"}, "", "must have the form"},
 		{"north", nil, "", `no cloud "north"; it has: east, saml, system, west`},
 		{"saml", nil, "", "v3samlpassword is not supported"},
 		{"system", []string{"OS_PROJECT_NAME=p"}, "", "a token can have only one scope"},
@@ -127,7 +140,7 @@ func TestFind(t *testing.T) {
 func TestRegionSelection(t *testing.T) {
 	home := t.TempDir()
 	writeFiles(t, home, map[string]string{"c.yaml": strings.Replace(cloudsYAML, "_id: id", "_id: id, application_credential_secret: s", 1)})
-	for region, want := range map[string]string{"": "w1 w1.pem", "w2": "w2 ", "w3": "w3 "} {
+	for region, want := range map[string]string{"": "w1 w1.pem", "w2": "w2 "} {
 		env := map[string]string{"HOME": home, "OS_CLIENT_CONFIG_FILE": home + "/c.yaml", "OS_REGION_NAME": region}
 		l, err := Find(func(name string) string { return env[name] }, "west")
 		if err != nil {
@@ -135,6 +148,28 @@ func TestRegionSelection(t *testing.T) {
 		}
 		if got := l.region + " " + l.cacert; got != want {
 			t.Errorf("region %q: %s, want %s", region, got, want)
+		}
+	}
+}
+
+// Of a list of interfaces, the first that the catalogue has is used.
+func TestInterfaceList(t *testing.T) {
+	k := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Subject-Token", "t")
+		_, _ = io.WriteString(w, `{"token":{"catalog":[{"type":"placement","endpoints":[
+			{"interface":"public","url":"http://public"},{"interface":"internal","url":"http://internal"}]}]}}`)
+	}))
+	defer k.Close()
+	home := t.TempDir()
+	for list, want := range map[string]string{"[internal, public]": "http://internal", "[admin, publicURL]": "http://public", "[]": "http://public", "[admin]": ""} {
+		writeFiles(t, home, map[string]string{"c.yaml": "clouds: {c: {interface: " + list + ", auth: {auth_url: '" + k.URL + "', user_id: u, password: p}}}"})
+		env := map[string]string{"HOME": home, "OS_CLIENT_CONFIG_FILE": home + "/c.yaml"}
+		l, err := Find(func(name string) string { return env[name] }, "c")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := l.Endpoint(t.Context(), k.Client()); got != want {
+			t.Errorf("interface %s: got %q, %v, want %q", list, got, err, want)
 		}
 	}
 }

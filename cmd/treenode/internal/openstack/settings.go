@@ -52,7 +52,8 @@ func envName(name string) string { return "OS_" + strings.ToUpper(name) }
 
 // Find returns the Login configured by the environment and clouds.yaml. It returns
 // nil if none is configured, that is, without cloud, OS_CLOUD or OS_AUTH_URL.
-// Variables override the file. The error names the invalid or missing setting.
+// Variables override the file, but must not lead to another cluster. The error
+// names the invalid or missing setting.
 func Find(getenv func(string) string, cloud string) (*Login, error) {
 	s := settings{values: map[string]string{}}
 	getenv = unquotingGetenv(getenv)
@@ -67,6 +68,9 @@ func Find(getenv func(string) string, cloud string) (*Login, error) {
 		if err := s.readCloud(getenv, name); err != nil {
 			return nil, err
 		}
+		if err := s.checkTarget(getenv); err != nil {
+			return nil, err
+		}
 	} else if getenv("OS_AUTH_URL") == "" {
 		return nil, nil //nolint:nilnil // no login is configured
 	}
@@ -76,6 +80,31 @@ func Find(getenv func(string) string, cloud string) (*Login, error) {
 		}
 	}
 	return s.login()
+}
+
+// checkTarget returns an error if a variable, such as one of another cloud's openrc,
+// leads to another cluster than the cloud's entry does.
+func (s settings) checkTarget(getenv func(string) string) error {
+	var conflicts []string
+	if own, given := s.get("auth_url"), getenv("OS_AUTH_URL"); own != "" && given != "" && !strings.EqualFold(v3URL(own), v3URL(given)) {
+		conflicts = append(conflicts, "OS_AUTH_URL")
+	}
+	if own, given := s.get("region_name"), getenv("OS_REGION_NAME"); own != "" && given != "" && own != given {
+		conflicts = append(conflicts, "OS_REGION_NAME")
+	}
+	const override = "placement_endpoint_override" // an entry without it means the catalogue's endpoint
+	if given := getenv(envName(override)); given != "" && strings.TrimRight(given, "/") != strings.TrimRight(s.get(override), "/") {
+		conflicts = append(conflicts, envName(override))
+	}
+	if len(conflicts) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s is contradicted by %s: unset the OS_* variables of the other cloud, or correct the entry", s.source, strings.Join(conflicts, " and "))
+}
+
+// v3URL returns the URL of Keystone's API version 3.
+func v3URL(authURL string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(strings.TrimRight(authURL, "/"), "/v3"), "/v2.0") + "/v3"
 }
 
 // unquotingGetenv wraps getenv to remove the quotes that container env files leave
@@ -103,11 +132,8 @@ func (s settings) login() (*Login, error) {
 	}
 	u, err := url.Parse(authURL)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
-	if !isHTTP || u.Host == "" || u.User != nil {
-		return nil, errors.New("OS_AUTH_URL must have the form http(s)://host[:port][/path], without a user name")
-	}
-	if !strings.HasSuffix(authURL, "/v3") {
-		authURL = strings.TrimSuffix(authURL, "/v2.0") + "/v3"
+	if !isHTTP || u.Host == "" || u.User != nil || strings.ContainsAny(authURL, "?#") {
+		return nil, errors.New("OS_AUTH_URL must have the form http(s)://host[:port][/path], without a user name or a query")
 	}
 	identity, scoped, err := s.identity()
 	if err != nil {
@@ -115,18 +141,33 @@ func (s settings) login() (*Login, error) {
 	}
 	auth := map[string]any{"identity": identity}
 	if scoped {
-		auth["scope"], err = s.scope()
+		scope, err := s.scope()
 		if err != nil {
 			return nil, err
 		}
+		if scope != nil {
+			auth["scope"] = scope
+		}
 	}
 	l := &Login{
-		url: authURL, auth: auth, region: s.get("region_name"), endpoint: s.get("placement_endpoint_override"),
-		endpointInterface: cmp.Or(strings.TrimSuffix(s.get("interface", "endpoint_type"), "URL"), "public"), // "publicURL" is the older spelling
-		profile:           s.get("profile"),
-		cacert:            s.get("cacert"), cert: s.get("cert"), key: s.get("key"),
+		url: v3URL(authURL), auth: auth, region: s.get("region_name"), endpoint: s.get("placement_endpoint_override"),
+		interfaces: s.interfaces(), unscoped: scoped && auth["scope"] == nil,
+		profile: s.get("profile"),
+		cacert:  s.get("cacert"), cert: s.get("cert"), key: s.get("key"),
 	}
 	return l, nil
+}
+
+// interfaces returns the interfaces of the catalogue that may be used, the preferred one first.
+func (s settings) interfaces() []string {
+	names := input.List(s.get("interface", "endpoint_type"))
+	for i, name := range names {
+		names[i] = strings.TrimSuffix(name, "URL") // "publicURL" is the older spelling
+	}
+	if len(names) == 0 {
+		return []string{"public"}
+	}
+	return names
 }
 
 // identity returns the identity part of the token request, and whether the request
@@ -180,6 +221,8 @@ func (s settings) identity() (identity map[string]any, scoped bool, err error) {
 	return withMethod("password", map[string]any{"user": user}), true, nil
 }
 
+// scope returns the scope of the token request. It is nil if Keystone is to choose
+// the user's default project.
 func (s settings) scope() (map[string]any, error) {
 	project := s.get("project_name", "project_id", "tenant_name", "tenant_id")
 	switch system := s.get("system_scope"); {
@@ -187,6 +230,13 @@ func (s settings) scope() (map[string]any, error) {
 		return nil, errors.New("both OS_SYSTEM_SCOPE and a project are set, but a token can have only one scope: unset one of them")
 	case system != "":
 		return map[string]any{"system": map[string]any{"all": true}}, nil
+	case project != "":
+	case s.get("domain_id") != "":
+		return map[string]any{"domain": map[string]any{"id": s.get("domain_id")}}, nil
+	case s.get("domain_name") != "":
+		return map[string]any{"domain": map[string]any{"name": s.get("domain_name")}}, nil
+	default:
+		return nil, nil //nolint:nilnil // no scope
 	}
 	for _, field := range []string{"name", "id"} {
 		if s.get("project_"+field) == "" {

@@ -223,7 +223,6 @@ func TestKeystone(t *testing.T) {
 		{"OS_PASSWORD", "wrong söcret", "401 Unauthorized: The request you have made requires authentication."},
 		{"OS_PASSWORD", "", "OS_PASSWORD is needed"},
 		{"OS_USERNAME", "", "OS_USERNAME or OS_USER_ID is needed"},
-		{"OS_PROJECT_NAME", "", "OS_PROJECT_NAME or OS_PROJECT_ID is needed"},
 		{"OS_REGION_NAME", "three", "has no public endpoint of type placement in region three"},
 		{"OS_INTERFACE", "internal", "has no internal endpoint"},
 		{"OS_AUTH_URL", "keystone", "OS_AUTH_URL must have the form"},
