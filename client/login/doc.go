@@ -5,7 +5,8 @@
 //
 //	c, err := login.Connect(nil)
 //
-// [Connect] prefers endpoints, a token and a CA from the environment. [NewClient] uses only the login.
+// [Connect] prefers endpoints, a token and a CA from the environment. [NewClient] uses only the login,
+// and fails if the environment names another cluster.
 //
 // A login has two encodings. [Login.Line] is one line of text that an administrator
 // sends to a user. [Login.Save] writes a file that only its owner can read. Both

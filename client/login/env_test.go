@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/internal/memberfile"
 )
 
 func TestConnectSettings(t *testing.T) {
@@ -74,5 +76,33 @@ func TestConnectPrefersTokenVariable(t *testing.T) {
 	defer c.Close()
 	if got, err := c.WhoAmI(t.Context()); err != nil || got.User != "" {
 		t.Errorf("with given endpoints: sent the token %q, error %v; want no token", got.User, err)
+	}
+}
+
+// A program under "treenode dev" must not reach the cluster of the stored login.
+func TestNewClientChecksEndpointsVariable(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	stored := Login{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2"}, User: "ann", Token: "secret"}
+	if err := stored.Save(); err != nil {
+		t.Fatal(err)
+	}
+	path, err := Path()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache := memberfile.Path(filepath.Dir(path), stored.Endpoints)
+	if err := os.MkdirAll(filepath.Dir(cache), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(cache, []byte(`{"cluster":"c","members":["https://127.0.0.1:3"]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for variable, wantFailure := range map[string]bool{
+		"": false, "https://127.0.0.1:2/": false, "127.0.0.1:9, 127.0.0.1:1": false, "127.0.0.1:3": false, "127.0.0.1:8,127.0.0.1:9": true,
+	} {
+		t.Setenv("TREENODE_ENDPOINTS", variable)
+		if _, err := NewClient(); (err != nil) != wantFailure {
+			t.Errorf("TREENODE_ENDPOINTS=%s: got the error %v, want one: %t", variable, err, wantFailure)
+		}
 	}
 }

@@ -19,6 +19,9 @@ func newStoredClient(follow bool, options []client.Option) (*client.Client, erro
 	if err != nil {
 		return nil, err
 	}
+	if err := first.checkEndpointsVariable(filepath.Dir(path)); err != nil {
+		return nil, err
+	}
 	own := []client.Option{
 		client.WithMemberCache(filepath.Dir(path)),
 		client.WithMemberSource(memberfile.FromAgent(os.Getenv("TREENODE_RUN_DIR"), first.CA, first.Endpoints)),

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/redact"
 )
 
 // Login identifies a cluster and one of its users.
@@ -30,7 +31,8 @@ type Login struct {
 func (l Login) String() string { return l.User + " at " + strings.Join(l.Endpoints, ",") }
 
 // NewClient returns a client for the stored login. If there is none, the error is
-// [ErrNotLoggedIn].
+// [ErrNotLoggedIn]. It fails if TREENODE_ENDPOINTS names another cluster, as it does under
+// "treenode dev". [Connect] follows that variable.
 //
 // As the commands do, the client follows a new token and new endpoints of that login: see
 // [Login.Successor]. It shares the members' addresses with them: see [client.WithMemberCache].
@@ -115,7 +117,7 @@ func (l Login) check() error {
 	}
 	for _, e := range l.Endpoints {
 		if !isWord(e) || strings.Contains(e, ",") {
-			return fmt.Errorf("endpoints: %q is not an address", e)
+			return fmt.Errorf("endpoints: %q is not an address", redact.URL(e))
 		}
 	}
 	if strings.ContainsFunc(l.User, unicode.IsControl) {

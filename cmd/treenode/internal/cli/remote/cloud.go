@@ -78,7 +78,7 @@ func (s *Settings) cloud() (*Cloud, error) {
 
 // Find returns the cluster's endpoint from the Keystone catalog. If the lookup fails, a read-only
 // command warns and uses fallback; a mutating command fails, because fallback may be a different
-// cluster. The native API is always at the root path, wherever the Placement API is mounted.
+// cluster.
 func (c *Cloud) Find(ctx context.Context, timeout time.Duration, fallback []string) ([]string, error) {
 	err := c.err
 	if c.Keystone != nil && err == nil {
@@ -86,7 +86,7 @@ func (c *Cloud) Find(ctx context.Context, timeout time.Duration, fallback []stri
 		defer cancel()
 		found, findErr := c.Login.Endpoint(ctx, c.Keystone)
 		if findErr == nil {
-			return []string{strings.TrimSuffix(strings.TrimRight(found, "/"), "/placement")}, nil
+			return []string{nativeRoot(found)}, nil
 		}
 		err = findErr
 	}
@@ -101,6 +101,11 @@ func (c *Cloud) Find(ctx context.Context, timeout time.Duration, fallback []stri
 	return fallback, err
 }
 
+// nativeRoot returns the URL of the native API, which is always at the root path, wherever the Placement API is mounted.
+func nativeRoot(placement string) string {
+	return strings.TrimSuffix(strings.TrimRight(placement, "/"), "/placement")
+}
+
 // isMutatingCommand reports whether cmd changes the cluster.
 func isMutatingCommand(cmd *cobra.Command) bool {
 	return cmd.Flags().Lookup("request-id") != nil || slices.Contains(otherMutatingCommands, strings.TrimPrefix(cmd.CommandPath(), "treenode "))
@@ -109,7 +114,7 @@ func isMutatingCommand(cmd *cobra.Command) bool {
 // otherMutatingCommands change the cluster but have no --request-id flag.
 var otherMutatingCommands = []string{
 	"agent", "import", "run", "submit", "cluster add", "cluster remove", "cluster transfer", "cluster log-level", "cluster token new", "cluster token revoke",
-	"user add",
+	"user add", "cancel", "retry", "dismiss", "drain",
 }
 
 // client returns a copy of base that authenticates when a node requires it.
