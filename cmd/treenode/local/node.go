@@ -62,9 +62,9 @@ func (n *Node) Start() error {
 	if n.running() {
 		return fmt.Errorf("node %s is already running", n.ID)
 	}
-	args := []string{
-		n.Binary, "serve", "--node-id", n.ID, "--data-dir", n.Dir, "--listen", n.API, "--peer-listen", n.Peer,
-		"--join", strings.Join(n.Join, ","),
+	args := []string{n.Binary, "serve", "--node-id", n.ID, "--data-dir", n.Dir, "--listen", n.API, "--peer-listen", n.Peer}
+	if len(n.Join) > 0 {
+		args = append(args, "--join", strings.Join(n.Join, ","))
 	}
 	if n.Expect > 0 {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(n.Expect))

@@ -65,7 +65,7 @@ func TestSubmitRejectsAtOnce(t *testing.T) {
 		{"--gpus 1 --user ann --for 2h -- true", 1, "may last at most 1h: use --for 1h or less"},
 		{"--gpus 1 -o json -- true >/dev/full", 1, "could not be printed"},
 		{"--gpus 1 --log missing/log -- true", 2, "no such file"},
-		{"--gpus 1 --log -- true", 2, "--log: the file's name is missing"},
+		{"--gpus 1 --log -- true", 2, "--log: the value is missing"},
 		{"--gpus 1 -- ready.sh", 1, "write ./ready.sh"},
 		{"--gpus 1 -- ./plain.sh", 1, "chmod +x ./plain.sh"},
 		{"--gpus 1 -- ./orphan.py", 1, `no machine can run the command; for example, gpu-1 is left out: it has no program "/missing/python"`},
@@ -74,8 +74,8 @@ func TestSubmitRejectsAtOnce(t *testing.T) {
 	}
 
 	// The waiter finds that no machine has two GPUs.
-	const warning = "an empty value asks for nothing"
-	if got := l.expectRejected(t, "treenode submit --gpus 2 --model '' -- true", 122, warning); strings.Count(got, warning) != 1 {
+	const warning = "only the last of several values counts"
+	if got := l.expectRejected(t, "treenode submit --gpus 1 --gpus 2 -- true", 122, warning); strings.Count(got, warning) != 1 {
 		t.Errorf("got the messages %q, want the warning once", got)
 	}
 

@@ -134,7 +134,7 @@ func TestSweepIsRejectedAsAWhole(t *testing.T) {
 		{"--gpus 1 --each p=true,missing -- {p}", 1, "no machine can run the command"},
 		{"--gpus 1 --each d=a,b --log {d}/log -- echo {d}", 2, "no such file"},
 		{"--gpus 1 --max-running 2 -- true", 2, "give --name or --each"},
-		{"--gpus 1 --after '' -- true", 2, "is missing"},
+		{"--gpus 1 --after '' -- true", 2, "is empty"},
 		{"--gpus 1 --after nothing -- true", 3, "nothing"},
 		{"--gpus 1 --lease 100h --each n=1..3 -- echo {n}", 3, "lease"},
 		{"--gpus 1 -- <$FAKE_MACHINE", 2, "requires at least 1 arg"},

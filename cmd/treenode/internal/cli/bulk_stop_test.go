@@ -216,7 +216,7 @@ func TestCancelInBulk(t *testing.T) {
 	s.expect("cancel --user eva other --yes", 0, "canceled 1 waiting job")
 	s.expect("cancel --user eva --yes", 0, "canceled 1 waiting job")
 	s.expect("cancel --user eva", 0, "no job of eva to cancel")
-	s.expect("cancel --user= --yes", cmdutil.ExitUsage, "*--user: the name is empty*")
+	s.expect("cancel --user= --yes", cmdutil.ExitUsage, "*--user: the value is empty*")
 	s.expect("cancel --below host-1 --yes", 0, "no job on host-1 to cancel")
 	s.expect("cancel --below host-2 --yes", 0, "stopping 1 running job")
 	s.expectListed("--mine --state waiting", "a0000006 waiting")

@@ -21,6 +21,10 @@ const referenceIntroduction = `<!-- Generated from the help texts. To update: go
 This page lists every command with all its flags. It is generated from the program, which prints the same text with
 'treenode help COMMAND'. The [glossary](glossary.md) explains the terms that commands print.
 
+An empty argument, value or list entry is wrong usage, because it usually comes from an unset shell variable. So is a flag
+in place of a value. Only '--reason', 'why --request', 'serve --audit-dir' and the conditions that 'retry' can remove may be empty.
+An empty 'TREENODE_…' variable counts as unset.
+
 `
 
 // sharedFlags are the flags that the page describes once, each with the command whose text it shows. A command whose flag

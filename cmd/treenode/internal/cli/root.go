@@ -93,9 +93,12 @@ func newEmptyRoot() *cobra.Command {
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.HasParent() {
 				return nil // TREENODE_VERSION must not act as --version
+			}
+			if err := cmdutil.RejectEmpty(cmd, args); err != nil {
+				return err
 			}
 			err := cmdutil.ApplyEnvironment(cmd)
 			remote.ReserveInput(cmd)

@@ -14,7 +14,7 @@ func TestUsageSinceRejectsBadFlags(t *testing.T) {
 		"--by model":                "such as --since 30d",
 		"--report --user eva":       "cannot be combined with --report",
 		"--until 1d":                "requires --since",
-		"--since=":                  "--since is empty",
+		"--since=":                  "--since: the value is empty",
 		"--since lately":            "is not a duration",
 		"--since 1d --until 2d":     "is not after --since",
 		"--since 1d --until soon":   "until: ",

@@ -133,6 +133,7 @@ func claimReplace() *cobra.Command {
 	cmd.Flags().StringVar(&login, session.LoginFlag, "", "for the undo of a release: the login name of a new consumer")
 	cmd.Flags().Lookup(session.LoginFlag).Hidden = true
 	cmdutil.IgnoreEnvironment(cmd, session.LoginFlag)
+	cmdutil.AllowEmpty(cmd.Flags(), session.LoginFlag) // the claim had none
 	return session.AddMutationFlags(cmd)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -45,18 +46,19 @@ func (o *limitOwner) addFlags(cmd *cobra.Command) {
 	cmdutil.IgnoreEnvironment(cmd, "user", "every-user")
 }
 
+// amountPattern matches CLASS=AMOUNT, which takes the place of a project that is missing.
+var amountPattern = lazyregexp.New(`^\w+=\d`)
+
 // parse takes the project from args unless a flag names a user, and returns the other arguments.
 func (o *limitOwner) parse(ctx context.Context, s *session.Session, args []string) ([]string, error) {
 	switch forUser := s.Cmd.Flags().Changed("user"); {
 	case forUser && o.everyUser:
 		return nil, cmdutil.Usagef("use only one of --user and --every-user")
-	case forUser && o.user == "":
-		return nil, cmdutil.Usagef("--user: the name is empty")
 	case forUser:
 		o.user = s.Terms.Resolve(ctx, "user", []string{o.user})[0]
 	case o.everyUser:
 		o.user = wire.EveryUser
-	case len(args) < 2:
+	case len(args) < 2 || amountPattern.MatchString(args[0]):
 		return nil, cmdutil.Usagef("say whom the limit is for: give a PROJECT before the classes, or use --user NAME or --every-user")
 	default:
 		o.project, args = s.Terms.Resolve(ctx, "project", args[:1])[0], args[1:]

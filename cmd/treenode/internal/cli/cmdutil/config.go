@@ -50,7 +50,9 @@ const ignoreEnvironment = "ignore-environment"
 // TREENODE_USER, for example, is often set for all commands.
 func IgnoreEnvironment(cmd *cobra.Command, flags ...string) {
 	for _, name := range flags {
-		cmd.Flags().Lookup(name).Annotations = map[string][]string{ignoreEnvironment: {}}
+		if err := cmd.Flags().SetAnnotation(name, ignoreEnvironment, []string{}); err != nil {
+			panic(err) // programming error
+		}
 	}
 }
 

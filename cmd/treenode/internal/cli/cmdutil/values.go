@@ -73,18 +73,6 @@ type Accumulator interface {
 	Warnings(given []string) []string
 }
 
-// emptyHasNoEffect is the annotation that WarnIfEmpty sets.
-const emptyHasNoEffect = "empty-has-no-effect"
-
-// WarnIfEmpty marks flags for which an empty value, usually an unset shell variable, has no effect.
-func WarnIfEmpty(flags *pflag.FlagSet, names ...string) {
-	for _, name := range names {
-		if err := flags.SetAnnotation(name, emptyHasNoEffect, []string{}); err != nil {
-			panic(err) // programming error
-		}
-	}
-}
-
 // FlagWarnings describes the values of cmd's flags that have no effect. It needs AcceptTypedValues.
 func FlagWarnings(cmd *cobra.Command) []string {
 	var warnings []string
@@ -97,33 +85,27 @@ func FlagWarnings(cmd *cobra.Command) []string {
 }
 
 func warningsOf(f *pflag.Flag) []string {
-	var warnings []string
 	v, isScalar := f.Value.(*typedValue)
-	isEmpty := f.Value.String() == "[]"
-	if isScalar {
-		isEmpty = slices.Contains(v.given, "")
-	}
-	if isEmpty && f.Annotations[emptyHasNoEffect] != nil {
-		warnings = append(warnings, "an empty value asks for nothing")
-	}
 	if !isScalar {
-		return warnings
+		return nil
 	}
 	if accumulator, ok := v.Value.(Accumulator); ok {
-		return append(warnings, accumulator.Warnings(v.given)...)
+		return accumulator.Warnings(v.given)
 	}
 	if slices.ContainsFunc(v.given, func(text string) bool { return text != v.given[0] }) {
-		warnings = append(warnings, "only the last of several values counts") // they may be secret
+		return []string{"only the last of several values counts"} // they may be secret
 	}
-	return warnings
+	return nil
 }
 
 // AcceptTypedValues makes all flags of cmd and its subcommands use flagParsers, whether a value
-// comes from the command line, the environment or a file.
+// comes from the command line, the environment or a file. It also makes them remember their values, for RejectEmpty.
 func AcceptTypedValues(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
-		switch f.Value.(type) {
-		case *typedValue, pflag.SliceValue:
+		switch v := f.Value.(type) {
+		case *typedValue, *listValue:
+		case pflag.SliceValue:
+			f.Value = &listValue{Value: f.Value, SliceValue: v}
 		default:
 			f.Value = &typedValue{Value: f.Value, read: parserOf(f)}
 		}

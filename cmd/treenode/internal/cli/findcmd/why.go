@@ -74,6 +74,7 @@ func NewWhy() *cobra.Command {
 	}
 	q.Add(cmd.Flags())
 	cmd.Flags().StringVar(&request, "request", "", "id of a request that found no candidates; empty for all that are kept")
+	cmdutil.AllowEmpty(cmd.Flags(), "request")
 	search.AddProjectFlag(cmd, &project)
 	search.AddAfterFlag(cmd, &after)
 	return session.AddFlags(cmd)

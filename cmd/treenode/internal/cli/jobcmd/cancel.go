@@ -33,12 +33,7 @@ func NewCancel() *cobra.Command {
 		Example: "  treenode cancel 53999fda\n  treenode cancel lr-sweep --state waiting    # running jobs go on\n  treenode cancel --mine\n" +
 			"  treenode cancel --user ann\n  treenode cancel --below gpu-2",
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
-			for _, flag := range []string{"user", "below"} {
-				if f := s.Cmd.Flags().Lookup(flag); f.Changed && strings.TrimSpace(f.Value.String()) == "" {
-					return cmdutil.Usagef("--%s: the name is empty", flag)
-				}
-			}
-			if len(args) == 0 && !mine && len(given) == 0 && bulk.user == "" && bulk.below == "" {
+			if len(args) == 0 && !mine && bulk.user == "" && bulk.below == "" {
 				return cmdutil.Usagef("name the jobs to cancel, or use --mine")
 			}
 			if len(args) > 0 && mine {

@@ -28,7 +28,7 @@ func NewAggregate() *cobra.Command {
 			"An aggregate has a UUID, and may have a name. Use either.",
 		Example: "  treenode aggregate create farm\n  treenode aggregate add node1 farm\n  treenode aggregate list",
 	}, aggregateList(), aggregateCreate(), aggregateRename(),
-		membershipCommand("aggregate", "replace", "Replace all aggregates of a provider; give none to remove them all", (*client.Client).SetAggregates),
+		membershipCommand("aggregate", "replace", "Replace all aggregates of a provider", (*client.Client).SetAggregates),
 		membershipCommand("aggregate", "add", "Add a provider to aggregates", (*client.Client).AddAggregates),
 		membershipCommand("aggregate", "remove", "Remove a provider from aggregates", (*client.Client).RemoveAggregates)))
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/completion"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
@@ -30,6 +31,7 @@ func NewCordon() *cobra.Command {
 		}),
 	})
 	cmd.Flags().StringVar(&reason, "reason", "", "reason shown to other users; if omitted, an existing cordon keeps its reason")
+	cmdutil.AllowEmpty(cmd.Flags(), "reason")
 	return session.AddMutationFlags(cmd)
 }
 

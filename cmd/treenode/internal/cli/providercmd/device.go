@@ -27,7 +27,7 @@ func NewDevice() *cobra.Command {
 		Long:    "List and change the named devices of providers.\n\n" + deviceSyntax,
 		Example: "  treenode device list node1\n  treenode device add node1 PCI_DEVICE:0000:3b:00.0=slot1",
 	}, deviceList(),
-		deviceChange("replace", "Replace all named devices of a provider; give none to remove them all", (*client.Client).SetResources),
+		deviceChange("replace", "Replace all named devices of a provider", (*client.Client).SetResources),
 		deviceChange("add", "Add named devices to a provider, or replace their metadata", (*client.Client).AddResources),
 		deviceChange("remove", "Remove named devices from a provider, regardless of metadata", (*client.Client).RemoveResources)))
 }
@@ -93,6 +93,9 @@ func deviceChange(verb, short string, change func(*client.Client, context.Contex
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], devices, ifGeneration(cmd, generation)...))
 	})
+	if verb == "replace" {
+		requireValuesOrNone(cmd, "named devices")
+	}
 	addGenerationFlag(cmd, &generation)
 	return session.AddMutationFlags(cmd)
 }

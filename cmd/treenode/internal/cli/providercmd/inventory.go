@@ -121,6 +121,7 @@ func inventoryRemove() *cobra.Command {
 		return s.ShowResult(s.RemoveInventories(ctx, args[0], s.Terms.Resolve(ctx, "class", args[1:]), ifGeneration(cmd, generation)...))
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "remove all inventories")
+	cmdutil.IgnoreEnvironment(cmd, "all")
 	addGenerationFlag(cmd, &generation)
 	return session.AddMutationFlags(cmd)
 }

@@ -30,7 +30,7 @@ func NewTrait() *cobra.Command {
 		Short:   "Manage traits and assign them to providers",
 		Example: "  treenode trait list node1\n  treenode trait create CUSTOM_GOLD\n  treenode trait add node1 CUSTOM_GOLD",
 	}, traitList(),
-		membershipCommand("trait", "replace", "Replace all traits of a provider; give none to remove them all", (*client.Client).SetTraits),
+		membershipCommand("trait", "replace", "Replace all traits of a provider", (*client.Client).SetTraits),
 		traitAdd(),
 		membershipCommand("trait", "remove", "Remove traits from a provider, without deleting the traits", (*client.Client).RemoveTraits),
 		createNameCommand("trait", "CUSTOM_GOLD", "HW_CPU_X86_NEWER", (*client.Client).CreateTrait,
@@ -135,6 +135,9 @@ func membershipCommand(kind, verb, short string, change func(*client.Client, con
 		}
 		return s.ShowResult(change(s.Client, ctx, args[0], values, ifGeneration(cmd, generation)...))
 	})
+	if verb == "replace" {
+		requireValuesOrNone(cmd, kind+"s")
+	}
 	addGenerationFlag(cmd, &generation)
 	return session.AddMutationFlags(cmd)
 }

@@ -83,7 +83,6 @@ func (o *claimFlags) addNewClaim(cmd *cobra.Command) {
 	f.Lookup("type").Usage = "consumer type of the claim (default: INSTANCE)"
 	f.StringVar(&o.cpus, "cpus", "", "`number` of CPUs; the same as --find VCPU=number")
 	f.StringVar(&o.memory, "mem", "", "`amount` of memory, such as 64GiB or 64G; the same as --find MEMORY_MB=amount")
-	cmdutil.WarnIfEmpty(f, "cpus", "mem")
 	f.StringVar(&o.name, "name", "", "name of the job, which others may share; its claim gets the name if that is free")
 	f.DurationVar(&o.lease, "lease", defaultLease, "how long this machine may be unreachable before the claim is released")
 	f.DurationVar(&o.maxDuration, "for", 0, "stop the command after this long (default: never)")

@@ -59,14 +59,11 @@ func (c *jobChanges) addFlags(cmd *cobra.Command) {
 		c.set.AddFlag(flag)
 		cmdutil.IgnoreEnvironment(cmd, change.name)
 	}
-	cmdutil.WarnIfEmpty(c.set, "model", "gpu-memory", "cpus", "mem", "below", "exclude")
+	cmdutil.AllowEmpty(c.set, "model", "gpu-memory", "cpus", "mem", "below", "exclude") // to remove the condition
 }
 
 // check makes the checks of the flags that need no cluster.
 func (c *jobChanges) check() error {
-	if c.set.Changed("gpus") && c.claim.query.GPUs == "" {
-		return cmdutil.Usagef("--gpus: the number is missing; a variable may not be set")
-	}
 	return cmp.Or(checkMaxRunning(c.set, c.maxRunning), checkFor(c.claim.maxDuration))
 }
 

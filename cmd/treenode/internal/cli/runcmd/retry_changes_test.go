@@ -89,7 +89,6 @@ func TestChangedRetryEqualsSubmission(t *testing.T) {
 
 func TestImpossibleChangesAreRefused(t *testing.T) {
 	for _, c := range []struct{ first, changes, want string }{
-		{"--gpus 1", "--gpus=", "the number is missing"},
 		{"--gpus 1", "--gpu-memory 40", "not a size with a unit"},
 		{"--gpus 1", "--for 100000h", "at most 10 years"},
 		{"--gpus 1", "--max-running 2", "has none"},

@@ -65,16 +65,14 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 	if err := checkMaxRunning(cmd.Flags(), w.description.MaxRunning); err != nil {
 		return err
 	}
-	switch f := cmd.Flags(); {
+	switch {
 	case command.Grace < 0:
 		return cmdutil.Usagef("--grace: %v must not be negative", command.Grace)
 	case w.description.Requeue < 0 || w.description.Requeue > order.MaxRequeue:
 		return cmdutil.Usagef("--requeue: %d must be from 0 to %d", w.description.Requeue, order.MaxRequeue)
-	case w.logPattern == "--":
-		return cmdutil.Usagef("--log: the file's name is missing")
 	case w.description.MaxRunning > 0 && flags.name == "" && len(w.each) == 0:
 		return cmdutil.Usagef("--max-running limits the jobs of one name: give --name or --each")
-	case f.Changed("after") && (len(w.after) == 0 || slices.Contains(w.after, "")):
+	case cmd.Flags().Changed("after") && len(w.after) == 0:
 		return cmdutil.Usagef("--after: an ID or a name is missing; a variable may not be set")
 	}
 	if w.description.Requeue > 0 {

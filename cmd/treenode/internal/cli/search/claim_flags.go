@@ -19,7 +19,6 @@ func (q *ClaimFlags) Add(cmd *cobra.Command) {
 	f.StringVar(&q.Spread, "spread", "", "with --find: spread evenly over providers with this trait, such as rack for CUSTOM_RACK")
 	f.StringVar(&q.Together, "together", "", "with --find: all below one provider with this trait")
 	f.StringVar(&q.Prefer, "prefer", "", "with --find: pack prefers the fullest machine that fits, spread the emptiest")
-	cmdutil.WarnIfEmpty(f, "find", "spread", "together", "prefer")
 	cmdutil.CompleteFlag(cmd, "prefer", "pack", "spread")
 	searchFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	q.Flags.Add(searchFlags)

@@ -28,7 +28,6 @@ func (g *GPUFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&g.GPUs, "gpus", "", "this `number` of different GPUs, all of one model: the smallest that qualify, linked if possible")
 	f.Var((*modelFlag)(&g.Model), "model", "only GPUs whose name has these whole `words`, such as a100 or \"rtx 4090\"; with ! and | as for --trait")
 	f.StringVar(&g.GPUMemory, "gpu-memory", "", "only GPUs with at least this `size` of memory each, such as 40GiB")
-	cmdutil.WarnIfEmpty(f, gpuFlagNames...)
 }
 
 // modelFlag collects the conditions of a repeated --model, as --trait does.

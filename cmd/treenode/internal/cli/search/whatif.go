@@ -29,9 +29,6 @@ func ReadChange(cmd *cobra.Command, path string) (*wire.Txn, error) {
 	if !cmd.Flags().Changed("after") {
 		return nil, nil
 	}
-	if path == "" {
-		return nil, cmdutil.Usagef("--after: a file is required")
-	}
 	var txn wire.Txn
 	if err := cmdutil.ReadFile(cmd, path, &txn); err != nil {
 		return nil, err

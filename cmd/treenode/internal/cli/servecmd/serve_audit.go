@@ -24,6 +24,7 @@ type auditFlags struct {
 func (a *auditFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&a.dir, "audit-dir", "", "directory for the audit log of every change and who made it; created if missing "+
 		"(default: no audit log)")
+	cmdutil.AllowEmpty(f, "audit-dir") // it turns the default audit off
 	f.StringVar(&a.defaultDir, "default-audit-dir", "", "audit directory to use if --audit-dir is not set; write errors leave a "+
 		"gap instead of stopping the node; ignored if the data directory is encrypted")
 	f.Int64Var(&a.fileMiB, "audit-file-mib", 64, "size in MiB at which a new audit file is started")

@@ -3,6 +3,8 @@ package waiter
 import (
 	"context"
 	"encoding/json"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +28,11 @@ type Connection struct {
 
 // RunFlags returns the flags with which "treenode run" makes the same connection.
 func (c *Connection) RunFlags() []string {
-	return append([]string{"--run-dir=" + c.RunDir}, c.Flags...)
+	// A stored order may have a flag with an empty value, which run rejects.
+	return slices.DeleteFunc(append([]string{"--run-dir=" + c.RunDir}, c.Flags...), func(flag string) bool {
+		_, value, hasValue := strings.Cut(flag, "=")
+		return hasValue && value == ""
+	})
 }
 
 func (c *Connection) key() string {
