@@ -1,5 +1,3 @@
-// Package redact removes passwords and tokens from URLs before they are shown. Unlike url.URL.Redacted, it also
-// hides the user name and the query, since either may be a token, and it accepts invalid URLs.
 package redact
 
 import (

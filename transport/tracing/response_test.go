@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -42,8 +43,11 @@ func TestPartialSuccess(t *testing.T) {
 			return response(http.StatusOK, "", body)
 		}).UploadTraces(t.Context(), nil)
 		got, _ := errors.AsType[*partialSuccessError](err)
-		if (err == nil) != (want == nil) || (got != nil && *got != *want) || requests != 1 {
-			t.Errorf("%q: got %v after %d requests, want %v after one", body, err, requests, want)
+		if (err == nil) != (want == nil) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %v, want %v", body, err, want)
+		}
+		if requests != 1 {
+			t.Errorf("%q: got %d requests, want one", body, requests)
 		}
 	}
 }
