@@ -27,6 +27,8 @@ type Lack struct {
 	Free, Missing, Most int64
 	// Among lists the providers whose existing claims cause the shortfall.
 	Among []tree.Provider
+	// Sibling, if it exists, has the required trait or aggregate, but none of the requested classes.
+	Sibling tree.Provider
 }
 
 type nearMiss struct {

@@ -27,7 +27,7 @@ func TestPruneFullTrees(t *testing.T) {
 			continue
 		}
 		if rng.IntN(2) == 0 && r.InOne == "" {
-			r.Rules = OneMachineFirst
+			r.InOne = Tree
 		}
 		search := func(misses int) (all []string, trees int) {
 			f, err := New(s, r, nil)

@@ -19,9 +19,9 @@ const (
 	// OneMachine takes everything from one machine, its ancestors and the providers
 	// shared with it. Several providers of the machine may supply a class together.
 	OneMachine
-	// OneMachineFirst is for requests with only suffixed groups. It returns all
-	// candidates of OneMachine, followed by those that span several machines of a
-	// tree.
+	// OneMachineFirst is the value that older nodes forward for a request with only suffixed groups.
+	//
+	// Deprecated: It gives the same candidates as OneMachine. To span machines, set Request.InOne to Tree.
 	OneMachineFirst
 )
 

@@ -168,8 +168,6 @@ func runQuery(t *testing.T, w world, lines []string) string {
 			observer = why
 		case "in_one":
 			r.Rules, r.InOne = OneMachine, args[0]
-		case "released":
-			r.Rules = OneMachineFirst
 		case "held":
 			class, amount, _ := strings.Cut(args[1], "=")
 			w.find(args[0]).inventory(class).used = integer(t, amount)

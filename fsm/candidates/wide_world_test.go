@@ -97,7 +97,7 @@ func randomWideRequest(rng *rand.Rand, w world, parents int) *Request {
 	if g := &r.Groups[0]; g.Suffix == "" && len(g.Resources) > 0 {
 		g.Resources[0].Amount += rng.Int64N(oneOf[int64](rng, 1, 6, 40, 300))
 	} else if rng.IntN(2) == 0 {
-		r.Rules = OneMachineFirst
+		r.InOne = Tree
 	}
 	if rng.IntN(5) == 0 {
 		r.InOne = oneOf(rng, Tree, "CUSTOM_A")

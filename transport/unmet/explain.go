@@ -44,6 +44,9 @@ func Explain(s *tree.State, r *candidates.Request, add Details) (*wire.Explanati
 			lack := wire.Lack{
 				Provider: l.Provider.UUID().String(), Name: l.Provider.Name(), Condition: int64(l.Condition), Free: l.Free, Missing: l.Missing, Most: l.Most,
 			}
+			if l.Sibling.Exists() {
+				lack.Sibling = l.Sibling.Name()
+			}
 			if add != nil {
 				add(&lack, l, &explanation.Conditions[l.Condition])
 			}

@@ -54,7 +54,7 @@ func randomFarm(t *testing.T, r *rand.Rand) *farm {
 
 func randomClaim(r *rand.Rand) []option {
 	options := []option{count(1 + r.IntN(2)*r.IntN(4)), func(c *testClaim) {
-		c.choice.Request.Rules = []candidates.Rules{candidates.OneMachine, candidates.OneMachineFirst, candidates.PerClass}[r.IntN(3)]
+		c.choice.Request.Rules = []candidates.Rules{candidates.OneMachine, candidates.OneMachine, candidates.PerClass}[r.IntN(3)]
 		if r.IntN(2) == 0 {
 			c.choice.Level, c.choice.Together = "RACK", r.IntN(2) == 0
 		}

@@ -51,6 +51,7 @@ function lackOf(lack, miss, c) {
   const on = lack.name && lack.name !== miss.name ? `${lack.name}: ` : '';
   if (lack.outage) return [on, ...causeOf(lack.outage, lack.name)];
   if (c.kind.startsWith('gpu_')) return [`${on}${conditionOf(c)}: has ${lack.most || 'none'}`];
+  if (lack.sibling) return [`${on}not ${conditionOf(c)} (${lack.sibling} matches, but has none of the requested classes)`];
   if (!lack.missing) return [`${on}not ${conditionOf(c)}`];
   const has = (n) => (n ? amount(c.detail, n) : 'none');
   return [`${on}${conditionOf(c)}, has ${lack.most ? `${has(lack.most)} at most` : `${has(lack.free)} free`}`];

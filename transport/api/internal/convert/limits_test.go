@@ -167,7 +167,8 @@ func TestSearchRules(t *testing.T) {
 		{wire.Question{Query: query, InOne: candidates.Machine}, candidates.PerClass, ""},
 		{wire.Question{Query: query, InOne: candidates.Tree}, candidates.PerClass, ""},
 		{wire.Question{Query: query, InOne: "numa"}, candidates.PerClass, "numa"},
-		{wire.Question{Groups: []wire.Group{{Name: "_a"}}}, candidates.OneMachineFirst, ""},
+		{wire.Question{Groups: []wire.Group{{Name: "_a"}}}, candidates.OneMachine, ""},
+		{wire.Question{Groups: []wire.Group{{Name: "_a"}}, InOne: candidates.Tree}, candidates.OneMachine, candidates.Tree},
 		{wire.Question{Groups: []wire.Group{{Name: "_a"}, {}}}, candidates.OneMachine, ""},
 		{wire.Question{Groups: []wire.Group{{Name: "_a"}}, InOne: "rack"}, candidates.OneMachine, "rack"},
 	} {

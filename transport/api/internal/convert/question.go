@@ -129,9 +129,6 @@ func Rules(q wire.Question) (candidates.Rules, string) {
 		return candidates.PerClass, ""
 	case q.Query != "":
 		return candidates.PerClass, q.InOne
-	case q.InOne == "" && !slices.ContainsFunc(q.Groups, func(g wire.Group) bool { return g.Name == "" }):
-		// Clients that predate the machine rule may expect a result across several hosts of a rack.
-		return candidates.OneMachineFirst, ""
 	}
 	return candidates.OneMachine, q.InOne
 }
