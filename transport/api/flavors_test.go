@@ -18,7 +18,7 @@ func TestFlavors(t *testing.T) {
 	}
 	s := newTestServer(t, newNode(), Config{})
 	s.config.Ending = make(chan struct{})
-	file, unreadable := []Flavor{{"small", of("VCPU", 2)}, {"odd", of("CUSTOM_UNKNOWN", 1)}}, error(nil)
+	file, unreadable := []Flavor{{"small", of("VCPU", 2), nil}, {"odd", of("CUSTOM_UNKNOWN", 1), nil}}, error(nil)
 	s.flavors.read = func() ([]Flavor, error) { return file, unreadable }
 	look := func() []wire.FlavorFitting {
 		t.Helper()
@@ -49,7 +49,7 @@ func TestFlavors(t *testing.T) {
 	}
 
 	// The file changes while the state does not, and can't be read for a while.
-	file = []Flavor{{"small", of("VCPU", 3)}, {"other", of("CUSTOM_UNKNOWN", 1)}}
+	file = []Flavor{{"small", of("VCPU", 3), nil}, {"other", of("CUSTOM_UNKNOWN", 1), nil}}
 	unreadable = errors.New("no such file")
 	if resp := look(); resp[0].Times != 4 || resp[1].Flavor != "odd" {
 		t.Errorf("without the file: %+v", resp)
@@ -57,6 +57,28 @@ func TestFlavors(t *testing.T) {
 	unreadable = nil
 	if resp := look(); resp[0].Times != 3 || resp[1].Flavor != "other" {
 		t.Errorf("after the file has changed: %+v", resp)
+	}
+
+	hasMetric := func() bool {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		return bytes.Contains(w.Body.Bytes(), []byte(`treenode_flavor_fits{flavor="small"}`))
+	}
+	if !hasMetric() {
+		t.Error("got no metric for a flavor that is counted exactly, want one")
+	}
+	file = []Flavor{{"small", of("VCPU", 3), []string{"hw:numa_nodes"}}, file[1]}
+	if got := look()[0]; got.Exact || !got.AtMost || got.Uncounted != "hw:numa_nodes" {
+		t.Errorf("with a condition that is not counted: got %+v, want an upper bound that names it", got)
+	}
+	if hasMetric() {
+		t.Error("got a metric for a flavor with a condition that is not counted, want none")
+	}
+}
+
+func TestInexactCountWithoutAConditionIsNoBound(t *testing.T) {
+	if got := (Flavor{Uncounted: []string{"ssd"}}).Fitting(wire.Fitting{Times: 3}); got.Exact || got.AtMost {
+		t.Errorf("got %+v, want neither an exact count nor an upper bound", got)
 	}
 }
 

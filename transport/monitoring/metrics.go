@@ -71,7 +71,7 @@ func NewMetrics(registry *prometheus.Registry, node Source) (*Metrics, error) {
 		"Placement API searches that found no allocation candidates, by the condition that excluded the last ones: capacity, class (no provider has it), traits and others, together (each condition can be met, but not all at once), unexplained.", "condition")
 	initSeries(m.unmet, "capacity", "traits", "together")
 	m.flavors = f.gaugeVec("treenode_flavor_fits",
-		"How many more instances of a flavor in --flavors-file fit if nothing else is claimed; a lower bound if the exact number is hard to compute.", "flavor")
+		"How many more instances of a flavor in --flavors-file fit if nothing else is claimed; a lower bound if the exact number is hard to compute. A flavor with a condition that is not counted has no series.", "flavor")
 	m.backup = f.gauge("treenode_backup_last_success_timestamp_seconds", "Unix time when this process last sent a complete backup; 0 for never.")
 	m.build = f.gaugeVec("treenode_build_info", "Always 1; the labels give the versions of the program and of Go.", "version", "go_version")
 	m.events = newEventMetrics(f)
@@ -148,7 +148,7 @@ func (m *Metrics) FlavorFits(flavor string, times int64) {
 	m.flavors.WithLabelValues(flavor).Set(float64(times))
 }
 
-// FlavorGone removes the series of a flavor that is no longer in the file.
+// FlavorGone removes the series of a flavor that is no longer in the file, or can't be counted.
 func (m *Metrics) FlavorGone(flavor string) { m.flavors.DeleteLabelValues(flavor) }
 
 // Handler serves the registry in the formats that Prometheus reads.

@@ -30,13 +30,19 @@ type FlavorFitting struct {
 	// Question is the flavor's requirements as a JSON-encoded Question, ready to be sent again. Older
 	// servers omit it.
 	Question string `json:"question,omitempty"`
+	// Uncounted lists the flavor's conditions that Question lacks, such as "pci_passthrough:alias", separated by
+	// commas. If there are any, fewer than Times may fit, and Exact is false.
+	Uncounted string `json:"uncounted,omitempty"`
+	// AtMost means that Times is an upper bound. It is set with Uncounted, unless the other conditions were too
+	// hard to count exactly: Times is then no bound at all.
+	AtMost bool `json:"at_most,omitempty"`
 	Fitting
 }
 
 // Fitting reports how many times one Question could be claimed.
 type Fitting struct {
 	Times int64 `json:"times"`
-	// Exact is false if Times is only a lower bound.
+	// Exact is false if Times is only a lower bound, or if FlavorFitting.Uncounted is set.
 	Exact bool `json:"exact"`
 	// Trees is the number of trees in which at least one instance fits.
 	Trees int64 `json:"trees"`

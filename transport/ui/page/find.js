@@ -70,12 +70,19 @@ function vocabulary(signal) {
   return told;
 }
 
+// countOf returns the text for the number of a flavor that fit.
+function countOf(f) {
+  if (f.problem) return '–';
+  if (f.uncounted) return `${f.at_most ? `at most ${number(f.times)}` : 'unknown'} (not counted: ${f.uncounted})`;
+  return (f.exact ? '' : 'at least ') + number(f.times);
+}
+
 // flavors tells how many more fit of those that the node was given.
 function flavors(all, parameters) {
   if (!all.length) return '';
   return h('section', {}, h('h2', {}, 'How many more fit', ' ', h('small', {}, 'of each flavor, if nothing else is claimed')),
     table(['Flavor', '>Fit', '>In trees', 'Runs out first'], all.map((f) => [
-      link('find', { ...Object.fromEntries(parameters), resources: f.flavor }, f.flavor), f.problem ? '–' : (f.exact ? '' : 'at least ') + number(f.times), f.problem ? '' : f.trees, f.problem || f.ends || '',
+      link('find', { ...Object.fromEntries(parameters), resources: f.flavor }, f.flavor), countOf(f), f.problem ? '' : f.trees, f.problem || f.ends || '',
     ])));
 }
 

@@ -334,8 +334,7 @@ var savedFiles = map[string]struct {
 			return object{{"flavors", list{novas, own}}}
 		},
 		func(path string) (any, error) {
-			names, questions, err := flavorfile.Read(findcmd.NewFit(), path)
-			return []any{names, questions}, err
+			return flavorfile.Read(findcmd.NewFit(), path)
 		},
 	},
 	"configuration": {

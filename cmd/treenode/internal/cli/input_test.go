@@ -113,11 +113,11 @@ func TestNumberFormats(t *testing.T) {
 		"fit": func(number string) (int64, error) {
 			cmd := findcmd.NewFit()
 			cmd.SetIn(strings.NewReader("- name: a\n  resources: \"VCPU=" + number + "\"\n"))
-			_, questions, err := flavorfile.Read(cmd, "-")
+			flavors, err := flavorfile.Read(cmd, "-")
 			if err != nil {
 				return 0, err
 			}
-			return questions[0].Groups[0].Resources["VCPU"], nil
+			return flavors[0].Question.Groups[0].Resources["VCPU"], nil
 		},
 		"configuration": func(number string) (int64, error) {
 			path := filepath.Join(dir, "c.yaml")

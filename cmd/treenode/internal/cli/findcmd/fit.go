@@ -16,12 +16,6 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// namedFitting is the result for one flavor.
-type namedFitting struct {
-	Flavor string `json:"flavor"`
-	wire.Fitting
-}
-
 // NewFit returns the "fit" command.
 func NewFit() *cobra.Command {
 	var path, after, project string
@@ -36,8 +30,8 @@ func NewFit() *cobra.Command {
 			"  flavors:\n  - name: small\n    resources: VCPU=2,MEMORY_MB=4GiB\n" +
 			"  - name: gpus\n    resources: VCPU=8,MEMORY_MB=64GiB\n    gpus: 2\n    model: h100\n    gpu_memory: 80GiB\n\n" +
 			"Flavors of OpenStack are counted by their resources and traits: by tree, or by machine with --in-one COMPUTE_NODE.\n" +
-			"Nova also considers images, NUMA nodes and its own filters, so fewer may fit. A warning names each\n" +
-			"extra spec that is not counted, such as pci_passthrough:alias.\n\n" + search.AfterHelp,
+			"Nova also considers images, NUMA nodes and its own filters, so fewer may fit. If a flavor has a condition\n" +
+			"that is not counted, such as pci_passthrough:alias, a warning names it, and the count says \"at most\".\n\n" + search.AfterHelp,
 		Example: "  treenode fit VCPU=2,MEMORY_MB=4GiB\n  treenode fit --gpus 8\n  treenode fit -f flavors.yaml\n  openstack flavor list --all --long -f json | treenode fit -f -\n" +
 			"  treenode fit -f flavors.yaml --below rack-1\n  treenode fit -f flavors.yaml --after new-rack.yaml",
 		Args: cobra.ArbitraryArgs,
@@ -45,11 +39,13 @@ func NewFit() *cobra.Command {
 			if path == "-" && after == "-" {
 				return cmdutil.Usagef("--after: cannot read standard input, because -f already reads it")
 			}
-			names, questions, err := flavorsToFit(s.Cmd, &q, path, args)
+			flavors, err := flavorsToFit(s.Cmd, &q, path, args)
 			if err != nil {
 				return err
 			}
+			questions := make([]wire.Question, len(flavors))
 			for i := range questions {
+				questions[i] = flavors[i].Question
 				questions[i].Below, questions[i].Project = q.Below, project
 				if s.Cmd.Flags().Changed("in-one") {
 					questions[i].InOne = q.InOne
@@ -66,13 +62,13 @@ func NewFit() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list := make([]namedFitting, len(resp.Fittings))
+			list := make([]wire.FlavorFitting, len(resp.Fittings))
 			for i, f := range resp.Fittings {
-				list[i] = namedFitting{names[i], f}
+				list[i] = flavors[i].Fitting(f)
 			}
 			return s.Show(struct {
 				wire.State
-				Flavors []namedFitting `json:"flavors"`
+				Flavors []wire.FlavorFitting `json:"flavors"`
 			}{resp.State, list}, func(out io.Writer) error {
 				if err := printFittings(out, list, placesOf(questions)); err != nil {
 					return err
@@ -118,11 +114,16 @@ func placesOf(questions []wire.Question) string {
 	return search.PlaceNoun(questions[0]) + "s"
 }
 
-func printFittings(out io.Writer, list []namedFitting, places string) error {
+func printFittings(out io.Writer, list []wire.FlavorFitting, places string) error {
 	rows := make([][]string, len(list))
 	for i, f := range list {
 		times := render.Number(f.Times)
-		if !f.Exact {
+		switch {
+		case f.AtMost:
+			times = "at most " + times
+		case f.Uncounted != "":
+			times = "unknown"
+		case !f.Exact:
 			times = "at least " + times
 		}
 		if f.Limit != nil {
@@ -137,16 +138,16 @@ func printFittings(out io.Writer, list []namedFitting, places string) error {
 }
 
 // flavorsToFit returns the flavors in the file, or the single one on the command line.
-func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []string) (names []string, questions []wire.Question, err error) {
+func flavorsToFit(cmd *cobra.Command, q *search.Flags, path string, args []string) ([]flavorfile.Flavor, error) {
 	hasQuery := len(args) > 0 || q.Groups != nil || q.AsksForGPUs()
 	switch {
 	case path == "" && !hasQuery:
-		return nil, nil, cmdutil.Usagef("give amounts, such as VCPU=2,MEMORY_MB=4GiB, or a flavors file with -f")
+		return nil, cmdutil.Usagef("give amounts, such as VCPU=2,MEMORY_MB=4GiB, or a flavors file with -f")
 	case path == "":
 		one, err := q.Question(args)
-		return []string{strings.Join(slices.Concat(args, q.Groups, q.Words()), " ")}, []wire.Question{one}, err
+		return []flavorfile.Flavor{{Name: strings.Join(slices.Concat(args, q.Groups, q.Words()), " "), Question: one}}, err
 	case hasQuery || q.Traits != nil || q.Members != nil || q.Roots != nil || q.Subtrees != nil || q.InTree != "" || q.Isolate:
-		return nil, nil, cmdutil.Usagef("--file: a flavors file can only be combined with --below and --in-one")
+		return nil, cmdutil.Usagef("--file: a flavors file can only be combined with --below and --in-one")
 	}
 	return flavorfile.Read(cmd, path)
 }

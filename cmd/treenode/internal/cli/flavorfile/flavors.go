@@ -26,6 +26,9 @@ import (
 // flavors with a page of extra specs each.
 const maxFileBytes = 1 << 20
 
+// Flavor is one entry of a flavors file.
+type Flavor = api.Flavor
+
 // flavor is a named query. Its fields use the syntax of the command-line flags.
 type flavor struct {
 	Name        string   `yaml:"name"`
@@ -54,53 +57,52 @@ func (f flavor) question() (wire.Question, error) {
 // Read reads a list of flavors in treenode's format or as the openstack command prints them. The
 // list may be at the top level or under the key "flavors". Read warns on standard error of each condition
 // that the questions lack.
-func Read(cmd *cobra.Command, path string) (names []string, questions []wire.Question, err error) {
+func Read(cmd *cobra.Command, path string) ([]Flavor, error) {
 	file, err := cmdutil.ReadDocument(cmd, path, maxFileBytes)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	var r reader
-	names, questions, err = r.read(file)
-	for _, warning := range r.warnings {
+	flavors, err := reader{}.read(file)
+	for _, warning := range uncountedWarnings(flavors) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
 	}
-	return names, questions, err
+	return flavors, err
 }
 
 // reader reads one file.
 type reader struct {
 	allowEmpty bool // an empty RAM or VCPUs column counts as 0
-	warnings   []string
 }
 
-func (r *reader) read(file document.Value) (names []string, questions []wire.Question, err error) {
+func (r reader) read(file document.Value) ([]Flavor, error) {
 	list, isList := file.List()
 	if !isList {
 		var named struct {
 			Flavors []document.Value `yaml:"flavors"`
 		}
 		if err := file.Into(&named); err != nil {
-			return nil, nil, cmdutil.Usagef("%w", withFormatHint(file, err))
+			return nil, cmdutil.Usagef("%w", withFormatHint(file, err))
 		}
 		list = named.Flavors
 	}
 	if len(list) > wire.FitQuestionsMax {
-		return nil, nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the maximum is %d", len(list), wire.FitQuestionsMax))
+		return nil, cmdutil.Usagef("%w", file.Refuse("there are %d flavors; the maximum is %d", len(list), wire.FitQuestionsMax))
 	}
+	var flavors []Flavor
 	for _, one := range list {
-		name, question, err := r.readFlavor(one)
+		f, err := r.readFlavor(one)
 		if err != nil {
-			return nil, nil, cmdutil.Usagef("%w", err)
+			return nil, cmdutil.Usagef("%w", err)
 		}
-		names, questions = append(names, name), append(questions, question)
+		flavors = append(flavors, f)
 	}
-	return names, questions, nil
+	return flavors, nil
 }
 
-func (r *reader) readFlavor(v document.Value) (name string, q wire.Question, err error) {
+func (r reader) readFlavor(v document.Value) (Flavor, error) {
 	keys, err := v.Keys()
 	if err != nil {
-		return "", q, err
+		return Flavor{}, err
 	}
 	for key := range keys {
 		if slices.Contains([]string{"Name", "RAM", "VCPUs"}, key) {
@@ -109,15 +111,16 @@ func (r *reader) readFlavor(v document.Value) (name string, q wire.Question, err
 	}
 	var f flavor
 	if err := v.Into(&f); err != nil {
-		return "", q, withFormatHint(v, err)
+		return Flavor{}, withFormatHint(v, err)
 	}
 	if input.Trim(f.Name) == "" {
-		return "", q, v.Refuse("a flavor needs a name")
+		return Flavor{}, v.Refuse("a flavor needs a name")
 	}
-	if q, err = f.question(); err != nil {
-		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
+	q, err := f.question()
+	if err != nil {
+		return Flavor{}, v.Refuse("flavor %q: %w", f.Name, err)
 	}
-	return f.Name, q, nil
+	return Flavor{Name: f.Name, Question: q}, nil
 }
 
 // withFormatHint adds advice to err if v is a flavor from "openstack flavor show" or Nova's API.
@@ -144,7 +147,7 @@ func resemblesNovaColumn(key string) bool {
 
 // readNovaFlavor reads a flavor printed by the openstack command. It rejects output made without
 // --long: that lacks the extra specs, so the counts would be too high.
-func (r *reader) readNovaFlavor(v document.Value) (name string, q wire.Question, err error) {
+func (r reader) readNovaFlavor(v document.Value) (Flavor, error) {
 	var f struct {
 		Name        string         `yaml:"Name"`
 		RAM         int64          `yaml:"RAM"`
@@ -160,16 +163,16 @@ func (r *reader) readNovaFlavor(v document.Value) (name string, q wire.Question,
 	}
 	keys, err := v.Keys()
 	if err != nil {
-		return "", q, err
+		return Flavor{}, err
 	}
 	// Other tools add columns. A key that resembles one that matters is a typo, and is rejected.
 	isExtra := func(key string) bool { return !resemblesNovaColumn(key) }
 	if err := v.IntoIgnoring(&f, isExtra); err != nil {
-		return "", q, err
+		return Flavor{}, err
 	}
 	f.Name = cmp.Or(input.Trim(f.Name), input.Trim(f.ID))
 	if f.Name == "" {
-		return "", q, v.Refuse("a flavor needs a Name or an ID")
+		return Flavor{}, v.Refuse("a flavor needs a Name or an ID")
 	}
 	long := f.ID == "" && f.Public.Empty() // a hand-written flavor needs no --long
 	for key := range keys {
@@ -178,39 +181,52 @@ func (r *reader) readNovaFlavor(v document.Value) (name string, q wire.Question,
 	nova := novaFlavor{VCPUs: f.VCPUs, RAM: f.RAM, Disk: f.Disk, Ephemeral: f.Ephemeral}
 	if text, _ := f.Swap.Text(); text != "" {
 		if err := f.Swap.Into(&nova.Swap); err != nil {
-			return "", q, err
+			return Flavor{}, err
 		}
 	}
 	nova.Specs, err = parseExtraSpecs(f.Properties)
 	if err != nil {
-		return "", q, err
+		return Flavor{}, err
 	}
 	for key, value := range keys {
 		// Reading an empty amount as 0 would overstate the count.
 		if value.Empty() && !r.allowEmpty && nova.usesColumn(key) {
-			return "", q, value.Refuse("a whole number is needed")
+			return Flavor{}, value.Refuse("a whole number is needed")
 		}
 	}
 	if !long {
-		return "", q, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
+		return Flavor{}, v.Refuse("flavor %q has no Properties: list the flavors with --long", f.Name)
 	}
-	if q, err = nova.question(); err != nil {
-		return "", q, v.Refuse("flavor %q: %w", f.Name, err)
+	q, err := nova.question()
+	if err != nil {
+		return Flavor{}, v.Refuse("flavor %q: %w", f.Name, err)
 	}
 	if len(q.Groups) == 0 {
-		return "", q, v.Refuse("flavor %q requests no resources: VCPUs, RAM or Properties are missing", f.Name)
+		return Flavor{}, v.Refuse("flavor %q requests no resources: VCPUs, RAM or Properties are missing", f.Name)
 	}
-	r.warnings = append(r.warnings, nova.uncountedWarnings(f.Name, q)...)
-	return f.Name, wire.Question{Query: placementQuery(q)}, nil
+	uncounted := nova.uncountedSpecs(q)
+	for key, value := range keys {
+		if conditionColumn.MatchString(key) && !isBlank(value) {
+			uncounted = append(uncounted, key)
+		}
+	}
+	return Flavor{Name: f.Name, Question: wire.Question{Query: placementQuery(q)}, Uncounted: uncounted}, nil
+}
+
+// isBlank reports whether a column has no value, an empty text or an empty list.
+func isBlank(v document.Value) bool {
+	text, isText := v.Text()
+	list, isList := v.List()
+	return v.Empty() || (isText && text == "") || (isList && len(list) == 0)
 }
 
 // Open loads a node's flavors file. It returns a function that returns the last valid flavors, and the file's
 // reloader. Both are nil if path is empty. The warnings of Read are logged whenever the file is loaded.
-func Open(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flavor, error), *reloader.Reloader, error) {
+func Open(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]Flavor, error), *reloader.Reloader, error) {
 	if path == "" {
 		return nil, nil, nil
 	}
-	var current atomic.Pointer[[]api.Flavor]
+	var current atomic.Pointer[[]Flavor]
 	r := &reloader.Reloader{Name: "flavors"}
 	r.Read = func() (reloader.Version, error) {
 		text, err := readText(cmd, path)
@@ -234,7 +250,7 @@ func Open(cmd *cobra.Command, path string, log hclog.Logger) (func() ([]api.Flav
 	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
 		r = nil // standard input and pipes can be read only once
 	}
-	return func() ([]api.Flavor, error) { return *current.Load(), nil }, r, nil
+	return func() ([]Flavor, error) { return *current.Load(), nil }, r, nil
 }
 
 func readText(cmd *cobra.Command, path string) ([]byte, error) {
@@ -244,25 +260,22 @@ func readText(cmd *cobra.Command, path string) ([]byte, error) {
 	return reloader.ReadFile(path, maxFileBytes)
 }
 
-func parseServerFlavors(path string, text []byte, log hclog.Logger) ([]api.Flavor, error) {
+func parseServerFlavors(path string, text []byte, log hclog.Logger) ([]Flavor, error) {
 	file, err := cmdutil.ParseDocument(path, bytes.NewReader(text), maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
 	// Earlier versions accept empty amounts, and a node must still start after an upgrade.
-	r := reader{allowEmpty: true}
-	names, questions, err := r.read(file)
+	all, err := reader{allowEmpty: true}.read(file)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]api.Flavor, len(names))
-	for i, name := range names {
-		if slices.Contains(names[:i], name) {
-			return nil, fmt.Errorf("%s has two flavors named %q", path, name)
+	for i, f := range all {
+		if slices.ContainsFunc(all[:i], func(earlier Flavor) bool { return earlier.Name == f.Name }) {
+			return nil, fmt.Errorf("%s has two flavors named %q", path, f.Name)
 		}
-		all[i] = api.Flavor{Name: name, Question: questions[i]}
 	}
-	for _, warning := range r.warnings {
+	for _, warning := range uncountedWarnings(all) {
 		log.Warn(warning, "file", path)
 	}
 	return all, nil

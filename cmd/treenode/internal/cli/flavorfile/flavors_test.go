@@ -22,7 +22,7 @@ func TestEmptyAmount(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := Read(&cobra.Command{}, path); (err != nil) != wantRejected {
+		if _, err := Read(&cobra.Command{}, path); (err != nil) != wantRejected {
 			t.Errorf("Read of %s: error %v, want rejected %v", text, err, wantRejected)
 		}
 		if _, _, err := Open(&cobra.Command{}, path, hclog.NewNullLogger()); err != nil {

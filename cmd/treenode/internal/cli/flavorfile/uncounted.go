@@ -20,16 +20,30 @@ var (
 		`hw:(boot_menu|cpu_realtime|locked_memory|pmu|serial_port_count|vif_multiqueue_enabled|watchdog_action|(max_cpu|cpu_max|cpu)_(sockets|cores|threads))=)`)
 )
 
-// uncountedWarnings returns a warning for each extra spec that may exclude hosts, but is missing from the
-// flavor's question q.
-func (f novaFlavor) uncountedWarnings(name string, q wire.Question) []string {
+// conditionColumn matches a column that the openstack command does not print, and whose name suggests a condition.
+var conditionColumn = lazyregexp.New(`(?i)requir|forbid|trait|aggregate|gpu|member.?of|same.?subtree|^\s*(model|groups|isolate|in.?one)\s*$`)
+
+// uncountedWarnings returns a warning for each condition that the flavors' questions lack.
+func uncountedWarnings(flavors []Flavor) []string {
 	var warnings []string
-	for _, key := range slices.Sorted(maps.Keys(f.Specs)) {
-		if isUncounted(key, f.Specs[key], q) {
-			warnings = append(warnings, fmt.Sprintf("flavor %q: the condition %q is not counted, so fewer may fit", name, key))
+	for _, f := range flavors {
+		for _, key := range f.Uncounted {
+			warnings = append(warnings, fmt.Sprintf("flavor %q: the condition %q is not counted, so fewer may fit", f.Name, key))
 		}
 	}
 	return warnings
+}
+
+// uncountedSpecs returns the keys of the extra specs that may exclude hosts, but are missing from the
+// flavor's question q.
+func (f novaFlavor) uncountedSpecs(q wire.Question) []string {
+	var keys []string
+	for _, key := range slices.Sorted(maps.Keys(f.Specs)) {
+		if isUncounted(key, f.Specs[key], q) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 func isUncounted(key, value string, q wire.Question) bool {

@@ -28,7 +28,7 @@ func TestReadNamesUncountedConditions(t *testing.T) {
 		var got strings.Builder
 		cmd := &cobra.Command{}
 		cmd.SetErr(&got)
-		if _, _, err := Read(cmd, path); err != nil || got.String() != want {
+		if _, err := Read(cmd, path); err != nil || got.String() != want {
 			t.Errorf("%q: got %q and the error %v, want %q", spec, &got, err, want)
 		}
 	}
