@@ -4,6 +4,9 @@ package wire
 type Txn struct {
 	Preconditions []Precondition `json:"preconditions,omitempty"`
 	Ops           []Op           `json:"ops"`
+	// AllowNestedNovaHosts lets the transaction put one of OpenStack Nova's hosts below another provider, as a
+	// copy of such a tree must. Nova can then give a server resources of several hosts. Older nodes reject the field.
+	AllowNestedNovaHosts bool `json:"allow_nested_nova_hosts,omitempty"`
 }
 
 // Op is one operation. Exactly one field must be set. Operations refer to providers by UUID or by name.

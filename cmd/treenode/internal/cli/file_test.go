@@ -13,7 +13,7 @@ func TestStrictTxn(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"unknown key", "ops:\n- create_provider:\n    name: a\n    colour: red\n", `f.yaml:4: ops[0].create_provider: unknown key "colour"; valid keys are name, parent, uuid`},
 		{"unknown operation", "ops:\n- paint: {}\n", `f.yaml:2: ops[0]: unknown key "paint"`},
-		{"unknown top key", "operations: []\n", `f.yaml:1: unknown key "operations"; valid keys are ops, preconditions`},
+		{"unknown top key", "operations: []\n", `f.yaml:1: unknown key "operations"; valid keys are allow_nested_nova_hosts, ops, preconditions`},
 		{"wrong case", "Ops: []\n", `unknown key "Ops"`},
 		{"two operations", "ops:\n- create_trait: {name: A}\n  remove_trait: {name: B}\n", "f.yaml:2: ops[0]: exactly one operation is needed, not 2"},
 		{"no operation", "ops:\n- {}\n", "f.yaml:2: ops[0]: exactly one operation is needed, not 0"},

@@ -101,7 +101,6 @@ func apply(ctx context.Context, s *session.Session, a applyFlags) error {
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	s.WarnIfNovaMoved(ctx, result.Changes)
 	f.notes = append(f.unmarked, f.notes...)
 	return printKept(s, f)
 }
@@ -119,7 +118,6 @@ func diff(ctx context.Context, s *session.Session, a applyFlags) error {
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	s.WarnIfNovaMoved(ctx, result.Changes)
 	if err := printKept(s, f); err != nil {
 		return err
 	}

@@ -248,7 +248,6 @@ func providerMove() *cobra.Command {
 				return cmdutil.Usagef("--parent: must not be empty; use --to-root to make a root")
 			}
 			result, err := s.MoveProvider(ctx, args[0], parent)
-			s.WarnIfNovaMoved(ctx, result.Changes)
 			return s.ShowResult(result, err)
 		}),
 	}

@@ -59,6 +59,9 @@ func (s *Session) advice(e *client.WireError) string {
 	case wire.CodeClaimWithoutEnd:
 		return "For a claim that expires, release this one and make a new one with --for."
 	case wire.CodeManagedByNova:
+		if reason == wire.ReasonNestedNovaHost {
+			return "" // the message names the remedy
+		}
 		return "Disable it in Nova, so that Nova's schedulers skip it:\n  " + forProvider("openstack compute service set --disable --disable-reason REASON") + " nova-compute"
 	case wire.CodeProviderHasChild:
 		if s.Cmd.Flags().Lookup("subtree") != nil {

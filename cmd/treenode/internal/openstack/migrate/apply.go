@@ -12,6 +12,17 @@ import (
 // maxWriters limits the transactions in flight.
 const maxWriters = 4
 
+// write executes a transaction. A copy must be complete even if its source has Nova's hosts in a rack. The field
+// that allows this is sent only after a rejection, because older nodes don't know it.
+func write(ctx context.Context, c *client.Client, txn wire.Txn) error {
+	_, err := c.Txn(ctx, txn)
+	if client.CodeOf(err) == wire.CodeManagedByNova {
+		txn.AllowNestedNovaHosts = true
+		_, err = c.Txn(ctx, txn)
+	}
+	return err
+}
+
 // Apply executes the plan. Each transaction is atomic, but the plan is not. After
 // an error, which comes from the client, a new plan continues with what remains.
 func (p *Plan) Apply(ctx context.Context, c *client.Client, progress func(string)) error {
@@ -22,7 +33,7 @@ func (p *Plan) Apply(ctx context.Context, c *client.Client, progress func(string
 			writers = maxWriters
 		}
 		if err := forEachParallel(ctx, writers, s.batches, func(ctx context.Context, txn wire.Txn) error {
-			if _, err := c.Txn(ctx, txn); err != nil {
+			if err := write(ctx, c, txn); err != nil {
 				return fmt.Errorf("writing %s: %w", s.name, err)
 			}
 			progress(fmt.Sprintf("writing %s: transaction %d of %d", s.name, done.Add(1), p.Summary.Transactions))

@@ -1,0 +1,118 @@
+package write
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/transport/api/internal/apierr"
+	"github.com/treenode/treenode/transport/api/internal/rest"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// A candidate of the Placement API may combine any providers of a tree, so each of Nova's hosts must be a root.
+// The state machine can't enforce that, because it must apply stored logs as before. A concurrent change can
+// therefore get past this check, as can the Placement API. "treenode doctor" reports the result.
+
+// novaSafeProposer is like proposer, but rejects a transaction after which one of Nova's hosts is below
+// another provider. A host that was there before may stay, and may be changed.
+func novaSafeProposer(c *rest.Call, t wire.Txn, dryRun bool) proposeFunc {
+	submit := proposer(c, dryRun)
+	if t.AllowNestedNovaHosts || !slices.ContainsFunc(t.Ops, changesPlaceOrKind) {
+		return submit
+	}
+	return func(txn tree.Txn) (fsm.Result, error) {
+		if dryRun {
+			result, err := submit(txn)
+			return result, cmp.Or(err, nestedNovaHostError(result.Touched))
+		}
+		if err := checkNovaHosts(c, txn); err != nil {
+			return fsm.Result{}, err
+		}
+		return submit(txn)
+	}
+}
+
+// changesPlaceOrKind reports whether an operation can give a provider a parent, or make it one of Nova's hosts.
+// A new provider has no traits, so creating it can't.
+func changesPlaceOrKind(op wire.Op) bool {
+	return op.MoveProvider != nil || op.Populate != nil || op.SetTraits != nil || op.AddTraits != nil ||
+		op.SetInventories != nil || op.PutInventories != nil || op.Reshape != nil
+}
+
+func checkNovaHosts(c *rest.Call, txn tree.Txn) error {
+	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
+	if err != nil {
+		return err
+	}
+	// A trial costs as much as the transaction, so a cluster without Nova is spared most of them.
+	if !slices.ContainsFunc(txn.Ops, movesOrMarks) && !hasNovaTraits(view.Tree) {
+		return nil
+	}
+	trial, err := preview(c, txn) // a write must not wait for other callers' dry runs
+	if err != nil {
+		return err
+	}
+	rejected := nestedNovaHostError(trial.Touched)
+	if rejected == nil {
+		return nil
+	}
+	view, err = c.Node.Read(c.Context(), cluster.Session, trial.Index)
+	if err != nil || !view.Unused(c.RequestID) { // a repeated request gets its first result
+		return err
+	}
+	return rejected
+}
+
+// movesOrMarks reports whether an operation needs a trial even if this node knows of none of Nova's hosts.
+// A move does, because the node may be behind.
+func movesOrMarks(op tree.Op) bool {
+	switch op := op.(type) {
+	case tree.MoveProvider:
+		return !op.Parent.IsZero()
+	case tree.ChangeTraits:
+		return slices.ContainsFunc(op.Traits, machinemark.IsNovaHostTrait)
+	case tree.Populate:
+		return slices.ContainsFunc(op.Providers, func(p tree.PopulateProvider) bool {
+			return p.Traits != nil && slices.ContainsFunc(*p.Traits, machinemark.IsNovaHostTrait)
+		})
+	}
+	return false
+}
+
+// hasNovaTraits reports whether any provider has a trait of Nova's hosts.
+func hasNovaTraits(s *tree.State) (found bool) {
+	for _, prefix := range machinemark.NovaTraitPrefixes {
+		s.EachTraitWithPrefix(prefix, func(name string, number uint32) {
+			found = found || (machinemark.IsNovaHostTrait(name) && s.IndexOfTrait(number).Len() > 0)
+		})
+	}
+	return found
+}
+
+func isNestedNovaHost(p tree.Provider) bool {
+	return p.Exists() && !p.IsRoot() && machinemark.IsNovaHost(p.Traits(), p.HasClass("VCPU"))
+}
+
+// nestedNovaHostError returns the error for the first of Nova's hosts that a transaction has put below another
+// provider, or nil. touched is nil if the transaction was rejected for another reason.
+func nestedNovaHostError(touched *tree.Touched) error {
+	if touched == nil {
+		return nil
+	}
+	for before, host := range touched.Providers() {
+		if !isNestedNovaHost(host) || (isNestedNovaHost(before) && before.ParentNumber() == host.ParentNumber()) {
+			continue
+		}
+		parent, _ := host.Parent()
+		e := apierr.New(wire.CodeManagedByNova, "", "%q has the traits of one of Nova's hosts, so it can't be below %q: Nova treats each tree as one machine, "+
+			"and could give a server the CPUs of one host and the memory of another; make it a root, and group hosts with an aggregate",
+			apierr.Excerpt(host.Name()), apierr.Excerpt(parent.Name()))
+		e.Reason, e.Value = wire.ReasonNestedNovaHost, host.Name()
+		return e
+	}
+	return nil
+}
