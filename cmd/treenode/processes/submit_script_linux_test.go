@@ -19,8 +19,8 @@ func TestScriptRunsAsMeantOrIsRefused(t *testing.T) {
 func TestScriptThatOnlyStartsItsWorkFails(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 2)
-	l.must(t, "work", `echo 'nohup sleep 600 &' >job.sh; treenode submit --gpus 1 --name monitored -- sh -c 'sleep 600 & ls'`)
-	for _, args := range []string{"--requeue 1 -- sh job.sh", "<job.sh", "-- sh -c 'for i in 1 2; do sh job.sh; sleep 6; done; date'"} {
+	l.must(t, "work", `echo 'nohup sleep 600 &' >job.sh; treenode submit --gpus 1 --name monitored -- sh -c 'sleep 600 & touch result'`)
+	for _, args := range []string{"--requeue 1 -- sh job.sh", "<job.sh", "-- sh -c 'sleep 600 >log & sleep 1; tail log'", "-- sh -c 'for i in 1 2; do sh job.sh; sleep 6; done; date'"} {
 		l.expectOutput(t, `id=$(treenode submit -q --gpus 1 `+args+`); treenode wait $id || treenode logs $id`,
 			`add "wait"`, `has failed: its script ended without "wait"`, "exit code 143")
 	}
@@ -42,5 +42,35 @@ func TestSubmitPrintsTheFindingsOfAScript(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
 	l.expectOutput(t, `echo 'cd $SLURM_SUBMIT_DIR; srun a; podman run b' | treenode submit --gpus 1 || echo refused`, "without srun", "the container starts", "refused")
-	l.expectOutput(t, `echo 'cd ~/work' >job.sh; treenode submit --gpus 1 --copy --name s -- sh job.sh; treenode wait s`, "line 1 of job.sh leads to the project")
+}
+
+func TestScriptMayReadButNotRunTheOriginalOfItsCopy(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.expectRejected(t, `echo 'cd ~/work' >../job.sh; treenode submit --gpus 1 --copy -- sh ../job.sh`, 2, "line 1 of ../job.sh leads to the project")
+	l.expectOutput(t, `mkdir data; touch data/a.csv; echo 'cd ~/work/data && wc a.csv' >job.sh; treenode submit --gpus 1 --copy --name s -- sh job.sh; treenode wait s`,
+		"warning", "line 1 of job.sh leads to the project")
+}
+
+func TestScriptThatSelectsGPUsNeedsTheWholeMachine(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 2)
+	l.must(t, ".", `echo 'export CUDA_VISIBLE_DEVICES=0; touch ran' >job.sh; echo 'docker run --gpus all trainer' >container.sh`)
+	for command, code := range map[string]int{"submit --attach --gpus 1": 125, "run --gpus 1": 125} {
+		l.expectRejected(t, "treenode "+command+" -- sh ../job.sh", code, "line 1 of ../job.sh changes CUDA_VISIBLE_DEVICES")
+		l.expectRejected(t, "treenode "+command+" -- sh ../container.sh", code, "starts a container with --gpus all")
+	}
+	l.must(t, "work", `cp ../job.sh .
+		treenode run --gpus 2 -- sh job.sh; rm ran
+		treenode run --gpus 1 --no-script-checks -- sh job.sh; rm ran
+		treenode run --gpus 1 -- env ROCR_VISIBLE_DEVICES=0 true
+		treenode claim new --name both --gpus 2; treenode run --claim both -- sh job.sh; rm ran; treenode claim release both
+		treenode wait $(treenode submit -q --gpus 2 -- sh job.sh); rm ran`)
+}
+
+func TestFileOnTheInputOfACommandIsRefused(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.expectRejected(t, `echo data >../data; bash -c 'treenode submit --gpus 1 -- cat <../data; exit $?'`, 2, "would be ignored")
+	l.expectOutput(t, `bash -c 'treenode submit --gpus 1 --name s -- true; treenode wait s' <../data`, "warning: a job has no input")
 }

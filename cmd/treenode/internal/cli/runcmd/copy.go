@@ -37,6 +37,12 @@ func takeCopy(ctx context.Context, s *session.Session, dir []byte, texts []strin
 	stopProgress := render.Progress(s.Cmd.ErrOrStderr(), "copying the project")
 	snapshot, err := projectcopy.Scan(ctx, string(dir))
 	if err == nil {
+		if refusal := snapshot.CheckScripts(paths); refusal != nil {
+			stopProgress()
+			if err := refuseScript(s.Cmd, refusal); err != nil {
+				return nil, err
+			}
+		}
 		err = store(snapshot.Copy, snapshot.WriteArchive)
 	}
 	stopProgress()

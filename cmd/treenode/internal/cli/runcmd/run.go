@@ -53,7 +53,7 @@ func (e *ExitError) Error() string { return fmt.Sprintf("the command exited with
 func NewRun() *cobra.Command {
 	var o claimFlags
 	var grace time.Duration
-	var submitted bool
+	var submitted, noChecks bool
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- COMMAND [ARGUMENT]...",
 		Short: "Wait for GPUs, run a command with them, and release them",
@@ -82,6 +82,7 @@ func NewRun() *cobra.Command {
 	}
 	o.add(cmd)
 	addGraceFlag(cmd, &grace)
+	addNoChecksFlag(cmd, &noChecks)
 	addHiddenFlag(cmd, &submitted, process.SubmittedFlag)
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)
@@ -123,7 +124,13 @@ func supervise(cmd *cobra.Command, flags claimFlags, command process.Command) er
 		return startFailure(waitCtx, err)
 	}
 	report.id = spec.ID
-	findings := jobscript.Check(jobscript.Job{Args: command.Args, HasInput: true})
+	findings := jobscript.Check(jobscript.Job{Args: command.Args, HasInput: true, LacksGPUs: flags.lacksGPUs()})
+	if err := refuseScript(cmd, findings.Refusal); err != nil {
+		return err
+	}
+	if err := checkSelections(waitCtx, s, &flags, spec.Request.Question, command.Args, findings.Selections); err != nil {
+		return startFailure(waitCtx, err)
+	}
 	if err := report.checkDaemon(spec.Request.Question, findings.Daemons); err != nil {
 		return err
 	}

@@ -96,6 +96,7 @@ func NewSubmit() *cobra.Command {
 	f.BoolVar(&attach, attachFlag, false, "stay in the foreground, and give the command your input, output and terminal; without a command, start your shell")
 	f.StringSliceVar(&o.exclude, "exclude", nil, "never start on these `machines`, separated by commas")
 	cmdutil.IgnoreEnvironment(cmd, attachFlag, notifyFlag, "quiet", eachFlag, "max-running", "after", "requeue")
+	addNoChecksFlag(cmd, &w.description.NoScriptChecks)
 	addHiddenFlag(cmd, &accept, dispatch.AcceptFlag)
 	f.SetInterspersed(false) // flags after the command belong to the command
 	return session.AddFlags(cmd)

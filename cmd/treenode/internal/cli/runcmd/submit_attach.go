@@ -149,6 +149,9 @@ func (a *attachedJob) prepare(ctx context.Context, s *session.Session, command p
 	if err != nil {
 		return spec, nil, err
 	}
+	if err := checkSelections(ctx, s, a.flags, spec.Request.Question, command.Args, a.findings.Selections); err != nil {
+		return spec, nil, err
+	}
 	spec.Job.ID, spec.Details = jobid.New(), cmdutil.JobDetails(os.Getpid(), command.Args)
 	spec.Recorded, err = lifecycle.CheckRecord(ctx, s.Client, spec.Record())
 	for draw := 1; draw < maxDraws && errors.Is(err, lifecycle.ErrIDTaken); draw++ {

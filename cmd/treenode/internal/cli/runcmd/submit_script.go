@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -101,6 +102,14 @@ func hasUnreadFile(cmd *cobra.Command) bool {
 	return file != nil && offset == 0
 }
 
+// hasOwnInput reports whether the file on standard input was given to this process, and is not just that of its parent.
+func hasOwnInput(cmd *cobra.Command) bool {
+	file, _ := inputFile(cmd)
+	own, ownErr := file.Stat()
+	theirs, err := os.Stat(fmt.Sprint("/proc/", os.Getppid(), "/fd/0"))
+	return ownErr == nil && err == nil && !os.SameFile(own, theirs)
+}
+
 // inputPath returns the absolute path of the file on standard input, or "" for a pipe or a here-document.
 func inputPath(cmd *cobra.Command) string {
 	file, _ := inputFile(cmd)
@@ -155,11 +164,20 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 	w.findings = w.sweep.Check(checked)
 	command.Args = w.findings.Args
 	warnings := slices.Concat(w.findings.Warnings, installNotes(command.Args[0]))
-	if w.findings.Refusal != nil { // otherwise checkDaemon prints this
-		warnings = append(warnings, w.findings.Daemons.Warning()...)
-	}
+	refusal := w.findings.Refusal
 	if w.script == nil && !attached && hasUnreadFile(cmd) {
-		warnings = append(warnings, `warning: a job has no input, so the file on standard input is ignored; to pass it, write: -- sh -c 'COMMAND <FILE'`)
+		const text = `a job has no input, so the file on standard input would be ignored; to pass it, write: -- sh -c 'COMMAND <FILE'`
+		if hasOwnInput(cmd) {
+			refusal = errors.Join(refusal, errors.New(text))
+		} else {
+			warnings = append(warnings, "warning: "+text)
+		}
+	}
+	for _, selection := range w.findings.Selections {
+		warnings = append(warnings, "warning: "+selection.Reason)
+	}
+	if refusal != nil && !w.description.NoScriptChecks { // otherwise checkDaemon prints this
+		warnings = append(warnings, w.findings.Daemons.Warning()...)
 	}
 	if w.script != nil && jobscript.Interpreter(w.script) == nil && sharesPipeWithShell() {
 		warnings = append(warnings, `warning: there is no command, so the rest of your shell's input is the job's script. If that input was for a "while read" loop, cancel the job; if not, begin the script with a #! line`)
@@ -167,8 +185,5 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 	for _, text := range warnings {
 		fmt.Fprintln(cmd.ErrOrStderr(), "treenode:", treeview.Printable(text))
 	}
-	if err := w.findings.Refusal; err != nil {
-		return cmdutil.Usagef("%w", err)
-	}
-	return nil
+	return refuseScript(cmd, refusal)
 }

@@ -18,13 +18,19 @@ const builtins = ": [ alias bg break caller cd continue dirs disown echo exit fa
 	"printf pushd pwd read readarray return set shift shopt test times trap true type ulimit umask unalias unset"
 
 // statusCommands are the programs with which a script only reports what it has started.
-const statusCommands = "date hostname nvidia-smi pgrep ps"
+const statusCommands = "date df free hostname nvidia-smi pgrep ps rocm-smi uptime whoami"
+
+// viewers are the programs with which a script looks at a log. They are work only if they write or follow a file.
+const viewers = "awk cat cut du egrep grep head less ls more sort stat tac tail tr uniq wc"
+
+// maxPeekDelay is the longest sleep after which a script is taken to look at how its work has started.
+const maxPeekDelay = 5 * time.Minute
 
 // maxStagger is how long a script may pause between the starts of its work.
 const maxStagger = time.Hour
 
-// briefPause and shortPause match the times below 10 and 100 seconds.
-var briefPause, shortPause = lazyregexp.New(`^\d?(\.\d+)?s?$`), lazyregexp.New(`^(\d\ds?|1m)$`)
+// briefPause and shortPause match the times up to 10 and below 100 seconds.
+var briefPause, shortPause = lazyregexp.New(`^(10|\d?(\.\d+)?)s?$`), lazyregexp.New(`^(\d\ds?|1m)$`)
 
 // work is a statement that runs a program, or waits for one.
 type work struct {
@@ -32,6 +38,25 @@ type work struct {
 	inBackground bool
 	// followsPause is set if the script has paused since it started other work in the background.
 	followsPause bool
+	// isDetached is set if the work is started as if it could outlive the script, as with nohup.
+	isDetached bool
+	// slept is how long the script has slept since it started the work.
+	slept time.Duration
+	// awaited is set for a sleep that is the time limit of this work, unless the script then looks at a log.
+	awaited *work
+}
+
+// isMonitor reports whether a statement only reports on the machine or on a log.
+func isMonitor(stmt *syntax.Stmt) bool {
+	return calls(stmt, statusCommands+" tail") && onlyCalls(&syntax.Stmt{Cmd: stmt.Cmd}, func(cmd *syntax.CallExpr) bool {
+		return len(cmd.Args) == 0 || isListed(builtins+" "+statusCommands+" "+viewers+" sleep", cmd.Args[0].Lit())
+	})
+}
+
+// isFollowOption reports whether an option makes tail wait for more lines.
+func isFollowOption(arg string) bool {
+	isShort := strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--")
+	return strings.HasPrefix(arg, "--follow") || (isShort && strings.ContainsAny(arg, "fF"))
 }
 
 // noteWork follows a command that is no function.
@@ -42,7 +67,13 @@ func (s *shell) noteWork(at place, args []string) {
 	case name == "kill" && s.pauses > 0 && !slices.Contains(args, "-0"): // as in "server & sleep 30; kill $!"
 		s.noteForeground(at)
 	case name == "exec" && len(args) == 1: // it only redirects
-	case !slices.Contains(strings.Fields(builtins+" "+statusCommands), args[0]):
+	case name == "tail" && slices.ContainsFunc(args, isFollowOption):
+		s.noteForeground(at)
+	case isListed(viewers, name) && !at.writesFile:
+		if s.lastWork != nil && s.lastWork.awaited != nil {
+			s.lastWork = s.lastWork.awaited
+		}
+	case !isListed(builtins+" "+statusCommands, args[0]):
 		s.noteForeground(at)
 	}
 }
@@ -50,12 +81,31 @@ func (s *shell) noteWork(at place, args []string) {
 // noteSleep tells a pause from a sleep that is the job's time limit, as in "server & sleep 8h".
 func (s *shell) noteSleep(at place, length string) {
 	isPause := at.inLoop || briefPause.MatchString(length) || (s.pauses > 0 && shortPause.MatchString(length))
-	if at.inLoop || (s.lastWork != nil && s.lastWork.inBackground) {
+	started := s.lastWork
+	if started != nil && !started.inBackground {
+		started = nil
+	}
+	if at.inLoop || started != nil {
 		s.pauses++
 	}
-	if !isPause {
-		s.lastWork = &work{at: at}
+	limit := &work{at: at}
+	if d, ok := sleepTime(length); ok && started != nil && d <= maxPeekDelay {
+		started.slept += d
+		limit.awaited = started
+		isPause = isPause || started.isDetached
 	}
+	if !isPause {
+		s.lastWork = limit
+	}
+}
+
+// sleepTime reads the argument of sleep.
+func sleepTime(length string) (time.Duration, bool) {
+	if !strings.ContainsAny(length, "smh") {
+		length += "s"
+	}
+	d, err := time.ParseDuration(length)
+	return d, err == nil
 }
 
 func (s *shell) noteForeground(at place) { s.lastWork, s.pauses = &work{at: at}, 0 }
@@ -78,7 +128,7 @@ func (c *checker) finishBackground() {
 	if c.lastWork == nil || !c.lastWork.inBackground || c.job.HasInput {
 		return
 	}
-	c.report.LacksWait = true
+	c.report.LacksWait, c.report.Pauses = true, c.lastWork.slept
 	if c.lastWork.followsPause {
 		c.report.Pauses = maxStagger
 	}

@@ -25,14 +25,18 @@ const (
 	maxWarnings = 10
 )
 
-var (
-	sbatchLine = lazyregexp.New(`(?m)^[ \t]*#SBATCH\b`)
-	// descriptorPath matches what a shell puts in the place of <(COMMAND).
-	descriptorPath = lazyregexp.New(`^/(dev|proc/self)/fd/[0-9]+$`)
-)
+// descriptorPath matches what a shell puts in the place of <(COMMAND).
+var descriptorPath = lazyregexp.New(`^/(dev|proc/self)/fd/[0-9]+$`)
 
-// Job is what to check. Its working directory and environment are those of this process.
+// Job is what to check.
 type Job struct {
+	// Dir and Env are the job's working directory and environment. The defaults are those of this process.
+	Dir string
+	Env []string
+	// Stored has the texts that the job runs in place of files, by their clean absolute paths.
+	Stored map[string][]byte
+	// LacksGPUs is set if the job claims no GPUs.
+	LacksGPUs bool
 	// Args is the command, or the interpreter of Script. It must not be empty.
 	Args []string
 	// Script, if not nil, is the script from standard input. ScriptName is the name of its file, or "".
@@ -40,10 +44,12 @@ type Job struct {
 	ScriptName string
 	// HasInput is set if the command gets its caller's standard input.
 	HasInput bool
-	// TaskVariable is the variable that takes the place of Slurm's array index, or "" if the job has none.
+	// TaskVariable is the variable that takes the place of an array's index, or "" if the job has none.
 	TaskVariable string
-	// HasIndex is set if the job has a number that can serve as IndexVariable.
+	// HasIndex is set if the job has a number that can serve as an array's index.
 	HasIndex bool
+	// Placeholders are those of the job's sweep.
+	Placeholders []Placeholder
 }
 
 // Report is the result of Check.
@@ -57,11 +63,13 @@ type Report struct {
 	Warnings []string
 	// GPUWarnings are those of the Warnings that concern the selection of GPUs.
 	GPUWarnings []string
-	// NeedsIndex is set if the job must get IndexVariable. The other findings assume that it does.
-	NeedsIndex bool
+	// Selections are reasons to refuse the job if its machine has GPUs that are not its own.
+	Selections []Selection
+	// IndexNames are the variables in which the job must get its array index. The other findings assume that it does.
+	IndexNames []string
 	// LacksWait is set if the script ends without waiting for the last program that it has started.
 	LacksWait bool
-	// Pauses is how long such a script may sleep between the starts of its work.
+	// Pauses is how long such a script may sleep after it has started work.
 	Pauses time.Duration
 	// Paths are the absolute paths in the commands of shell scripts, with the variables and ~ expanded.
 	Paths   []Path
@@ -71,31 +79,67 @@ type Report struct {
 // Add adds the findings for another job of the same sweep. It keeps the first refusal.
 func (r *Report) Add(other Report) {
 	r.Refusal = cmp.Or(r.Refusal, other.Refusal)
-	for _, text := range other.Warnings {
-		if !slices.Contains(r.Warnings, text) {
-			r.Warnings = append(r.Warnings, text)
-		}
-	}
-	r.NeedsIndex = r.NeedsIndex || other.NeedsIndex
+	r.Warnings = addNew(r.Warnings, other.Warnings...)
+	r.Selections = addNew(r.Selections, other.Selections...)
+	r.IndexNames = addNew(r.IndexNames, other.IndexNames...)
 	r.Paths = append(r.Paths, other.Paths...)
 	r.Daemons.hasContainer = r.Daemons.hasContainer || other.Daemons.hasContainer
 	r.Daemons.tmux = append(r.Daemons.tmux, other.Daemons.tmux...)
 }
 
+// addNew appends the elements that a list does not have yet.
+func addNew[T comparable](list []T, elements ...T) []T {
+	for _, e := range elements {
+		if !slices.Contains(list, e) {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
 // Check reads a job's command and the scripts that it runs. It skips a file that it cannot read.
 func Check(job Job) Report {
 	c := newChecker(job)
-	if report := c.check(); !c.readsIndex || !job.HasIndex {
+	if report := c.check(); len(c.readIndexes) == 0 || !job.HasIndex {
 		return report
 	}
+	names := c.readIndexes
 	c = newChecker(job)
-	c.report.NeedsIndex = true
-	c.set(IndexVariable)
+	c.report.IndexNames = names
+	for _, name := range names {
+		c.set(name)
+	}
 	return c.check()
 }
 
 func newChecker(job Job) *checker {
+	if job.Env == nil {
+		job.Env = os.Environ()
+	}
 	return &checker{job: job, report: Report{Args: job.Args}, warned: map[string]string{}, refused: map[string]bool{}, variables: newVariables()}
+}
+
+// lookupEnv returns a variable that the job inherits. Its GPUs are not known before it starts.
+func (c *checker) lookupEnv(name string) (string, bool) {
+	for _, setting := range slices.Backward(c.job.Env) {
+		if key, value, _ := strings.Cut(setting, "="); key == name && !isGPUVariable(name) {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+func (c *checker) getenv(name string) string {
+	value, _ := c.lookupEnv(name)
+	return value
+}
+
+// resolve returns the path at which this process finds a file that the job names.
+func (c *checker) resolve(path string) string {
+	if c.job.Dir == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return c.job.Dir + "/" + path
 }
 
 func (c *checker) check() Report {
@@ -103,12 +147,13 @@ func (c *checker) check() Report {
 	top := place{name: "the command", hasInput: job.HasInput}
 	if job.Script != nil {
 		top.name = cmp.Or(job.ScriptName, "the script")
-		c.script(top, job.Args, job.Script)
+		c.script(top, job.Args, job.Script, nil)
 	} else {
 		c.command(top, job.Args)
-		c.noteDaemon(job.Args)
+		c.noteDaemon(top, job.Args)
 	}
-	c.finishSlurm()
+	c.finishGaps()
+	c.finishLauncher()
 	c.finishBackground()
 	return c.report
 }
@@ -128,6 +173,14 @@ type checker struct {
 	scripts int
 	// changedDir is set after a cd. From then on, the file that a relative path leads to is uncertain.
 	changedDir bool
+	// passed has the variables of Job.Placeholders that a script has mentioned.
+	passed []string
+	// branches counts the branches that were followed; see place.branch.
+	branches int
+	// failedLaunch is the first call of a launcher that is missing. checksStatus is set if a script ends after a failed
+	// command, or reads an exit code.
+	failedLaunch *launch
+	checksStatus bool
 	variables
 }
 
@@ -138,8 +191,10 @@ const (
 	always certainty = iota
 	// sometimes is for a statement that depends on a condition, or that is in a file which other scripts use too.
 	sometimes
-	// guarded is for a statement that depends on a test for Slurm.
+	// guarded is for a statement that depends on a test for a scheduler.
 	guarded
+	// never is for a statement that depends on a condition which is false for this job.
+	never
 )
 
 // place is where a statement is, and how it is reached.
@@ -153,7 +208,20 @@ type place struct {
 	hasInput  bool
 	// isCaptured is set if standard output goes elsewhere than to the job's log.
 	isCaptured bool
-	inLoop     bool
+	// writesFile is set if standard output is redirected to a file.
+	writesFile         bool
+	inLoop, inFunction bool
+	// branch names the undecided conditions on the way to the statement. It begins with the names of the outer branches.
+	branch string
+	// isDoubtful is set if such a condition may be meant to keep the statement out of a job like this one.
+	isDoubtful bool
+	// isForOwnProgram is set for the assignments before a call of treenode.
+	isForOwnProgram bool
+	// isChecked is set if the script acts on the statement's exit code.
+	isChecked bool
+	// acceptsEmpty is set if the statement may well work with an empty variable, as a test does. isReport is set if its
+	// output is only printed.
+	acceptsEmpty, isReport bool
 	// choosesDefault is set inside a conditional statement that only assigns and prints.
 	choosesDefault bool
 	usage          usage
@@ -197,21 +265,25 @@ func (c *checker) refuse(subject, format string, args ...any) {
 // command checks the job's command, or one in a script.
 func (c *checker) command(at place, args []string) {
 	inv := unwrap(args)
-	c.settings(at, inv.settings)
 	program := inv.args[0]
+	if filepath.Base(program) == ownProgram { // it replaces any selection of GPUs
+		return
+	}
+	c.settings(at, inv.settings)
+	c.unsetGPUs(at, inv.unset)
 	var o options
 	switch {
-	case filepath.Base(program) == "srun":
-		c.srun(at)
+	case slices.Contains(launchers, filepath.Base(program)):
+		c.noteLauncher(at, filepath.Base(program))
 		return
 	case IsShell(program):
 		o = shellOptions(inv.args[1:])
+	case launchedScript(inv.args) != "":
+		o.setFile(launchedScript(inv.args))
 	case isPython(program):
 		o = pythonOptions(inv.args[1:])
 	case isBareInterpreter(inv.args):
 		o.origin = fromInput
-	case launchedScript(inv.args) != "":
-		o.setFile(launchedScript(inv.args))
 	default:
 		if !inv.elsewhere {
 			c.executable(at, inv)
@@ -264,7 +336,7 @@ func (c *checker) executable(at place, inv invocation) {
 	interpreter := Interpreter(text)
 	firstLine, _, _ := bytes.Cut(text, []byte("\n"))
 	switch {
-	case interpreter == nil && !isExecutable(path):
+	case interpreter == nil && !isExecutable(c.resolve(path)):
 		return // the file is data, such as the value of a wrapper's option
 	case interpreter == nil:
 		interpreter = []string{"sh"} // as execvp does
@@ -279,7 +351,7 @@ func (c *checker) executable(at place, inv invocation) {
 		start := max(0, len(c.job.Args)-len(inv.args))
 		c.report.Args = slices.Concat(c.job.Args[:start], interpreter, c.job.Args[start:])
 	}
-	c.script(c.inFile(at, path), interpreter, text)
+	c.script(c.inFile(at, path), interpreter, text, inv.args[1:])
 }
 
 // inFile returns the place of a script that a statement runs.
@@ -296,22 +368,27 @@ func isExecutable(path string) bool {
 	return err == nil && info.Mode()&0o111 != 0
 }
 
-// script checks the text that an interpreter gets as a file.
-func (c *checker) script(at place, interpreter []string, text []byte) {
+// script checks the text that an interpreter gets as a file. args are the script's arguments.
+func (c *checker) script(at place, interpreter []string, text []byte, args []string) {
 	inv := unwrap(interpreter)
 	c.settings(at, inv.settings)
 	if slices.Equal(interpreter, []string{"sh"}) && Interpreter(text) == nil {
 		c.bashFeatures(at, text)
 	}
-	c.code(at, inv.args, shellOptions(inv.args[1:]), text)
+	o := shellOptions(inv.args[1:])
+	o.args = args
+	c.code(at, inv.args, o, text)
 }
 
 func (c *checker) code(at place, interpreter []string, o options, text []byte) {
-	if sbatchLine.Match(text) {
-		c.warn("#SBATCH", "the script's #SBATCH lines have no effect; give flags such as --gpus, --for and --each to \"treenode submit\"")
+	c.noteDirectives(text)
+	c.notePassed(text)
+	if IsShell(interpreter[0]) && o.origin != fromArgument { // the job's own arguments are replaced already
+		c.placeholders(at, text)
 	}
-	at.isNested = true
+	at.isNested, at.inFunction = true, false
 	if !IsShell(interpreter[0]) {
+		c.gpuStatements(at, text, slices.Concat(interpreter, o.args))
 		c.patterns(at, text)
 		return
 	}
@@ -326,6 +403,11 @@ func (c *checker) read(path string) []byte {
 	}
 	if c.changedDir && !filepath.IsAbs(path) {
 		path = c.values["PWD"] + "/" + path // no file has such a path if a part of it is unknown
+	}
+	path = c.resolve(path)
+	if text := c.job.Stored[filepath.Clean(path)]; text != nil {
+		c.scripts++
+		return text
 	}
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > MaxBytes {

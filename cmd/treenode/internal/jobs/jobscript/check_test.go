@@ -23,13 +23,15 @@ func inHome(t *testing.T, files map[string]string) {
 	}
 }
 
-// expect checks a job. want is "" for no finding, or "refused: " or "warning: " and a part of the message.
+// expect checks a job. want is "" for no finding, or "refused: ", "selects: " or "warning: " and a part of the message.
 func expect(t *testing.T, job Job, want string) {
 	t.Helper()
 	report := Check(job)
 	got := strings.Join(report.Warnings, "\n")
 	if report.Refusal != nil {
 		got = fmt.Sprint("refused: ", report.Refusal)
+	} else if len(report.Selections) > 0 {
+		got = "selects: " + report.Selections[0].Reason
 	}
 	kind, part, _ := strings.Cut(want, ": ")
 	if !strings.HasPrefix(got, kind) || !strings.Contains(got, part) || (got == "") != (want == "") {
@@ -77,6 +79,7 @@ func TestWrappedProgram(t *testing.T) {
 func TestShellScripts(t *testing.T) {
 	inHome(t, map[string]string{"env.sh": "SLURM_JOB_ID=1\n", "inner.sh": "cd $SLURM_SUBMIT_DIR\n", "self.sh": ". ./self.sh; bash self.sh\n"})
 	t.Setenv("SLURM_TMPDIR", "/scratch")
+	t.Setenv("PATH", "") // the machine may have Slurm
 	for want, scripts := range map[string][]string{
 		"refused: $TREENODE_JOB_ID": {
 			`rm -r "scratch/$SLURM_JOB_ID"`, `work=$PWD/${SLURM_JOB_ID}`, `train --out=runs/$SLURM_JOB_ID`, `train >log-$SLURM_JOB_ID`, `mkdir $SLURM_JOBID`,
@@ -90,10 +93,11 @@ func TestShellScripts(t *testing.T) {
 		},
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
 		"refused: inner.sh uses":                               {"bash inner.sh", "bash -c './inner.sh'"},
-		"warning: $TREENODE_EACH_I": {
+		"refused: $TREENODE_EACH_I": {
 			`train --seed $SLURM_ARRAY_TASK_ID`, `train a/$((SLURM_ARRAY_TASK_ID / 2))`,
-			`cat "a/$(sed -n "${SLURM_ARRAY_TASK_ID}p" b/list)"`, `train ${list[$SLURM_ARRAY_TASK_ID]}`, `train ${list[SLURM_ARRAY_TASK_ID]}`, "cat >f <<E\na/$SLURM_ARRAY_TASK_ID\nE",
+			`cat "a/$(sed -n "${SLURM_ARRAY_TASK_ID}p" b/list)"`, `train ${list[$SLURM_ARRAY_TASK_ID]}`, `train ${list[SLURM_ARRAY_TASK_ID]}`,
 		},
+		"warning: $TREENODE_EACH_I": {"cat >f <<E\na/$SLURM_ARRAY_TASK_ID\nE", `export RUN=a_$SLURM_ARRAY_TASK_ID`, `[ "$SLURM_ARRAY_TASK_ID" = 1 ] && prepare`},
 		"warning: uses $SLURM_JOB_ID": {
 			`if [ -n "$SLURM_JOB_ID" ]; then cd $SLURM_SUBMIT_DIR; srun rm a/$SLURM_JOB_ID; fi`, `[[ $SLURM_JOB_ID ]] && rm a/$SLURM_JOB_ID`,
 			`[ -z "${SLURM_JOB_ID:-}" ] && exec train; rm a/$SLURM_JOB_ID`, `f() { rm a/$SLURM_JOB_ID; }; test -z "$SLURM_JOB_ID" || f`,
@@ -101,10 +105,8 @@ func TestShellScripts(t *testing.T) {
 			`case $SLURM_JOB_ID in ?*) rm a/$SLURM_JOB_ID;; esac`, `train https://host/$SLURM_JOB_ID`, `d=a/$SLURM_JOB_ID; [ -d $d ] || d=.; ls $d`,
 			`d=.; [ -d /big ] && d=/big/$SLURM_JOB_ID; cd $d`,
 		},
-		"warning: without srun": {"srun train", "time /usr/bin/srun -n 1 train | tee log"},
-		"warning: changes CUDA": {
-			"export CUDA_VISIBLE_DEVICES=0", "CUDA_VISIBLE_DEVICES=$1 train", "env CUDA_VISIBLE_DEVICES=1 train", "unset CUDA_VISIBLE_DEVICES", `export "CUDA_VISIBLE_DEVICES=0"`,
-		},
+		"warning: without srun":                 {"srun train", "set -e; srun train; date", "srun train || train", "srun train; code=$?; date; exit $code"},
+		"refused: count as done":                {"time /missing/srun -n 1 train | tee log", "srun train; date", "aprun train; echo done"},
 		"warning: #SBATCH":                      {"#SBATCH --gpus 2\n"},
 		"refused: line 2 of the script ends as": {"#!/bin/bash\ntrain\r\n", "# a\r\n\r\n", "true\nif true; then\r\n:\r\nfi\r\n", "true\ncat <<E\r\na\r\nE\r\n"},
 		"": {
@@ -138,12 +140,12 @@ func TestScriptIsFoundBehindACommand(t *testing.T) {
 		"refused: job.sh uses":             {"./job.sh", "bash|-eo|pipefail|job.sh", "env|A=1|nohup|./job.sh", "sh|-c|bash job.sh"},
 		"refused: the code after -c":       {"sh|-c|cd $SLURM_SUBMIT_DIR"},
 		"refused: crlf.sh ends as":         {"bash|crlf.sh", "nice|./crlf.sh"},
-		"warning: line 2 of gpu.py":        {"python|-u|gpu.py", "sh|-c|python gpu.py", "uv|run|--env-file|./crlf.sh|gpu.py", "torchrun|--nproc-per-node|2|gpu.py"},
-		"warning: line 2 of ./gpu.py":      {"uv|run|./gpu.py"},
+		"selects: line 2 of gpu.py":        {"python|-u|gpu.py", "sh|-c|python gpu.py", "uv|run|--env-file|./crlf.sh|gpu.py", "torchrun|--nproc-per-node|2|gpu.py", "python|-m|torch.distributed.run|gpu.py"},
+		"selects: line 2 of ./gpu.py":      {"uv|run|./gpu.py"},
 		"warning: $TREENODE_EACH_N":        {"python|task.py"},
-		"warning: the command changes":     {"env|CUDA_VISIBLE_DEVICES=0|train"},
+		"selects: the command changes":     {"env|CUDA_VISIBLE_DEVICES=0|train"},
 		"warning: the command uses srun":   {"srun|train"},
-		"warning: line 3 of " + home(".b"): {"bash|-lc|true", "bash|-ic|true"},
+		"selects: line 3 of " + home(".b"): {"bash|-lc|true", "bash|-ic|true"},
 		"": {
 			"cat|job.sh", "bash|missing.sh", "env|SLURM_SUBMIT_DIR=.|./job.sh", "env|-C|other|./job.sh", "sh|-c|cd other; ./job.sh", "python|quiet.py",
 			"bash|-c|true", "bash|--norc|-ic|true",
@@ -153,7 +155,7 @@ func TestScriptIsFoundBehindACommand(t *testing.T) {
 			expect(t, Job{Args: strings.Split(command, "|"), TaskVariable: "TREENODE_EACH_N"}, want)
 		}
 	}
-	expect(t, Job{Args: []string{"bash"}, HasInput: true}, "warning: .bashrc changes")
+	expect(t, Job{Args: []string{"bash"}, HasInput: true}, "selects: .bashrc changes")
 }
 
 func TestDataFileIsNotCheckedAsAScript(t *testing.T) {
@@ -166,11 +168,11 @@ func TestDataFileIsNotCheckedAsAScript(t *testing.T) {
 
 func home(name string) string { return filepath.Join(os.Getenv("HOME"), name) }
 
-func TestBashFeaturesWithoutAShebangCauseAWarning(t *testing.T) {
+func TestBashFeaturesWithoutAShebang(t *testing.T) {
 	if path, _ := filepath.EvalSymlinks("/bin/sh"); filepath.Base(path) == "bash" {
 		t.Skip("sh is bash")
 	}
-	for script, want := range map[string]string{"source env": "warning: features of bash", "a=(1 2)": "warning: features of bash", ". ./env": ""} {
+	for script, want := range map[string]string{"source env": "refused: features of bash", "source env || . ./env": "warning: features of bash", "a=(1 2)": "warning: features of bash", ". ./env": ""} {
 		expect(t, Job{Args: []string{"sh"}, Script: []byte(script)}, want)
 	}
 }

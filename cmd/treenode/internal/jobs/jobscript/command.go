@@ -15,6 +15,12 @@ var (
 	pythonName = lazyregexp.New(`^(python|pypy)[0-9.]*$`)
 )
 
+// ownProgram is the name of this program.
+const ownProgram = "treenode"
+
+// isListed reports whether a list with blanks between its words has a word.
+func isListed(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
+
 // IsShell reports whether a program is a shell.
 func IsShell(program string) bool { return slices.Contains(shells, filepath.Base(program)) }
 
@@ -35,8 +41,11 @@ func isBareInterpreter(args []string) bool {
 
 // launchedScript returns the Python file that a launcher such as torchrun starts, or "".
 func launchedScript(args []string) string {
-	launchers := []string{"accelerate", "deepspeed", "mpiexec", "mpirun", "torchrun"}
-	if !slices.Contains(launchers, filepath.Base(args[0])) {
+	program := filepath.Base(args[0])
+	if i := slices.Index(args, "-m"); i > 0 && i+1 < len(args) && isPython(program) {
+		program = args[i+1]
+	}
+	if !isListed("accelerate deepspeed mpiexec mpirun torchrun torch.distributed.launch torch.distributed.run", program) {
 		return ""
 	}
 	if i := slices.IndexFunc(args, isPythonFile); i >= 0 {
@@ -83,8 +92,8 @@ func wrapperOf(program string) (w wrapper, ok bool) {
 type invocation struct {
 	// args is never empty.
 	args []string
-	// settings are the NAME=VALUE arguments of env.
-	settings []string
+	// settings are the NAME=VALUE arguments of env, and unset are the names after its -u.
+	settings, unset []string
 	// elsewhere is set if the command runs in another directory or in a container, so that its files are unknown.
 	elsewhere bool
 	// choosesEnvironment is set if a wrapper such as "conda run" decides where the program is found.
@@ -131,7 +140,10 @@ func (inv *invocation) skip(w wrapper) []string {
 				inv.elsewhere = true
 			}
 			rest = rest[1:]
-			if len(rest) > 0 && slices.Contains(strings.Fields(w.withValue), arg) {
+			if len(rest) > 0 && isListed(w.withValue, arg) {
+				if isEnv && (arg == "-u" || arg == "--unset") {
+					inv.unset = append(inv.unset, rest[0])
+				}
 				rest = rest[1:]
 			}
 		case isEnv && strings.Contains(arg, "="):
@@ -169,8 +181,10 @@ type options struct {
 	origin origin
 	// operand is the code, or the path of the file.
 	operand string
-	// noUnset and allExport are set by -u and -a.
-	noUnset, allExport bool
+	// args are the arguments of a shell's script, from $1.
+	args []string
+	// noUnset, allExport and errExit are set by -u, -a and -e.
+	noUnset, allExport, errExit bool
 	// The other fields decide which start-up files a shell reads.
 	login, interactive, noProfile, noRC bool
 	rcFile                              string
@@ -213,6 +227,7 @@ func shellOptions(args []string) (o options) {
 			if option[0] == '-' {
 				o.noUnset = o.noUnset || strings.Contains(option, "u") || value == "nounset"
 				o.allExport = o.allExport || strings.Contains(option, "a") || value == "allexport"
+				o.errExit = o.errExit || strings.Contains(option, "e") || value == "errexit"
 			}
 		}
 	}
@@ -220,11 +235,13 @@ func shellOptions(args []string) (o options) {
 	switch {
 	case strings.Contains(letters, "c") && len(args) > 0:
 		o.origin, o.operand = fromArgument, args[0]
+		o.args = args[min(2, len(args)):]
 	case strings.Contains(letters, "c"): // the shell reports the missing code
 	case strings.Contains(letters, "s") || len(args) == 0:
 		o.origin = fromInput
 	default:
 		o.setFile(args[0])
+		o.args = args[1:]
 	}
 	return o
 }

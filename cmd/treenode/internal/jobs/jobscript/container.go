@@ -21,7 +21,7 @@ func GraceWarning(command *container.Command) string {
 	}
 	text := []byte(o.operand)
 	if o.origin == fromFile {
-		text = new(checker).read(command.HostPath(o.operand))
+		text = newChecker(Job{}).read(command.HostPath(o.operand))
 	}
 	isShell := IsShell(args[0]) || filepath.Ext(args[0]) == ".sh"
 	if interpreter := Interpreter(text); interpreter != nil && !isShell {

@@ -55,37 +55,51 @@ func (d Daemons) Warning() []string {
 }
 
 // noteDaemon notes a command that leaves its work to a daemon.
-func (c *checker) noteDaemon(args []string) {
-	if len(args) == 0 {
+func (c *checker) noteDaemon(at place, args []string) {
+	if len(args) == 0 || at.certainty == never {
 		return
 	}
 	inv, d := unwrap(args), &c.report.Daemons
 	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
 	case "docker", "nvidia-docker", "podman":
 		d.hasContainer = d.hasContainer || (startsContainer(rest) && !followsRecipe(rest))
+		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
+			c.containerGPUs(at, container.GPURequestOf(inv.args))
+		}
 	case "docker-compose", "podman-compose":
-		c.noteDaemon(slices.Concat([]string{"docker", "compose"}, rest))
+		c.noteDaemon(at, slices.Concat([]string{"docker", "compose"}, rest))
 	case "command", "eval":
-		c.noteDaemon(rest)
+		c.noteDaemon(at, rest)
 	case "tmux":
 		if !c.assigned["TMUX"] && !c.assigned["TMUX_TMPDIR"] { // otherwise the server is unknown
 			d.tmux = append(d.tmux, rest)
+			c.tmuxGPUs(at, rest)
 		}
 	case "sudo": // another user has other variables, and another tmux server
 		_, command := splitOptions(rest, "-u", "--user", "-g", "--group")
-		other := newChecker(Job{Args: slices.Concat([]string{"env"}, command)})
-		other.scripts = c.scripts
-		found := other.check().Daemons
+		command = slices.Concat([]string{"env"}, command)
+		other := newChecker(Job{Args: command, Dir: c.job.Dir, Env: c.job.Env})
+		other.scripts, other.readsGPUs = c.scripts, c.readsGPUs
+		at.isNested = true
+		other.command(at, command)
+		other.noteDaemon(at, command)
 		c.scripts = other.scripts
-		d.hasContainer = d.hasContainer || found.hasContainer
+		d.hasContainer = d.hasContainer || other.report.Daemons.hasContainer
+		for _, selection := range other.report.Selections {
+			c.addSelection(selection)
+		}
 	}
+}
+
+func isOwnProgram(arg string) bool {
+	return arg == ownProgram || strings.HasSuffix(arg, "bin/"+ownProgram)
 }
 
 // followsRecipe reports whether a container has the job's label and does not ask for all GPUs, or runs treenode to make its own claim.
 func followsRecipe(args []string) bool {
 	line := strings.Join(args, " ")
 	hasLabel := strings.Contains(line, container.Label+"=")
-	return (hasLabel && !allGPUs.MatchString(line)) || slices.Contains(args, "treenode")
+	return (hasLabel && !allGPUs.MatchString(line)) || slices.Contains(args, ownProgram)
 }
 
 // splitOptions splits arguments before the first one that is no option. withValue names the options that take a

@@ -1,21 +1,24 @@
-// Package jobscript reads a job's command and scripts at the submission, and finds what would not run as its author
-// meant: an interpreter without a program, Windows line endings, Slurm's variables and commands, settings that
-// replace the job's GPUs, and work that is left to a daemon or in the background.
+// Package jobscript reads a job's command and scripts before the job starts, and finds what would not run as its author
+// meant: an interpreter without a program, Windows line endings, the variables and commands of other schedulers, settings
+// that replace the job's GPUs, a sweep's placeholders, and work that is left to a daemon or in the background.
 //
 // It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
-// and the files that it names literally. It refuses a command only for a fault in a statement that is certain to run,
-// or that removes files. Other faults are warnings.
+// and the files that it names literally. Outside loops, it decides the conditions that compare known strings. It refuses a
+// command for a fault in a statement that is certain to run, or that removes files. A list of GPUs that is written out, and
+// a path of code, also count under a condition that it cannot decide. Other faults are warnings.
 //
 // These cases are not recognized:
-//   - A Slurm variable counts as unset if it is set only by eval, or by a sourced file with a computed path.
+//   - A scheduler's variable counts as unset if it is set only by eval, or by a sourced file with a computed path.
 //   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
 //   - A script that the parser does not understand is checked only for line endings and by patterns, like a Python script.
-//   - A job that has got IndexVariable passes it on to a sweep that it submits, where the variable then counts as set.
+//   - Python's imports, here-documents with code, Compose files and the scripts inside a container are not read.
+//   - Once a script has read the job's own GPUs, any computed selection counts as made from them.
+//   - A job that has got an array's index passes it on to a sweep that it submits, where the variable then counts as set.
 //
 // A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to
 // the command: "./job.sh" becomes, for example, "/bin/bash ./job.sh".
 //
 // A script counts as leaving work in the background if its last "&" is followed only by short sleeps, status commands such
-// as date and ps, or builtins other than wait. Its job fails if the script ends within 10 seconds while its programs still
-// run, or within an hour if the script sleeps between starting them.
+// as date and ps, a look at a log, or builtins other than wait. Its job fails if the script ends within 10 seconds, apart
+// from those sleeps, while its programs still run, or within an hour if the script sleeps between starting them.
 package jobscript

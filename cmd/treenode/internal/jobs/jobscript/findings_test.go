@@ -30,11 +30,15 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"say() { echo $1; }; say a; train & say b", "trap wait TERM; train &", "if true; then train & fi", "{ a & wait; } &", "train & exit; wait",
 			"for i in 1 2; do train $i & sleep $gap; done", "while read i; do train $i & sleep 5m; done <list", "a & sleep 30; b & /bin/sleep 0.5; date",
 			"train & sleep 2; kill -0 $! && echo started", "train & sleep 5; nvidia-smi",
+			"train & sleep 3; tail log", "train & sleep 60; cat log | grep -i error; ls", "train & head -n 5 log", "train & sleep 10", "nohup train & sleep 30",
+			`train & echo "$(wc -l <log)"`, "train & nvidia-smi -l 1 >gpu.log &",
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
 			"f() { train; }; f & f", "bash start.sh; train", "unused() { train & }", "a && b &>log", "bash -ic true",
 			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
+			"train & tail -f log", "train & tail --pid=$! -n 5 -F log", "monitor & cat a b >all", "server & sleep 8h; cat log", "nvidia-smi -l 1 >log & sleep 5; cat log",
+			"while sleep 1; do date; done >log & sleep 12; tail log",
 			"monitor & sleep 12", "a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
 			"nap() { sleep 1; }; nap; train & until [ -e end ]; do nap; done", "train & while pgrep train; do date; sleep 1; done",
 		},
@@ -50,7 +54,7 @@ func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {
 	inHome(t, nil)
 	for want, scripts := range map[string][]string{
 		"warning: $SLURM_NTASKS": {
-			"echo $V; train $V", "echo $V >file", "echo $V | train", "train $(echo $V)", "{ echo $V; } >>file", "printf -v n %d $V", "cat >file <<E\n$V\nE",
+			"echo $V; train run$V", "echo $V >file", "echo $V | train", "train $(echo $V)", "{ echo $V; } >>file", "printf -v n %d $V", "cat >file <<E\n$V\nE",
 			"n=$V; m=$((n + 1)); train $m", "export N=$V", "n=$V; export n", "export n; n=$V", "set -a; n=$V", "N=$V train", "set -euo pipefail; echo $V", "echo ${V:?}",
 			`[ -n "$V" ] && [ -d a ] && train`, `[ -z "${V:-}" ] && exit`, "f() { echo $V; }; f; train $(f)", `a=($V); a+=(b); train "${a[@]}"`,
 			`n=$V; [ -d a ] && n=1; train $n`, `print(os.environ["V"])`, `n = int(os.getenv("V"))`, `f(os.environ["V"], 1)`,
@@ -85,8 +89,8 @@ func TestArrayIndexIsSetOrWarnedOf(t *testing.T) {
 			job.TaskVariable = "TREENODE_EACH_N"
 			for _, job.HasIndex = range []bool{true, false} {
 				got, want := Check(job), want && job.HasIndex
-				if got.NeedsIndex != want || strings.Contains(fmt.Sprint(got.Warnings, got.Refusal), job.TaskVariable) == want {
-					t.Errorf("%s, with an index %v: got %+v, want NeedsIndex %v, and advice otherwise", script, job.HasIndex, got, want)
+				if (got.IndexNames != nil) != want || strings.Contains(fmt.Sprint(got.Warnings, got.Refusal), job.TaskVariable) == want {
+					t.Errorf("%s, with an index %v: got %+v, want an index %v, and advice otherwise", script, job.HasIndex, got, want)
 				}
 			}
 		}
@@ -101,8 +105,8 @@ func TestScriptAfterCdIsReadButNotRefused(t *testing.T) {
 			t.Errorf("cd %s: got %v, want no refusal", dir, err)
 		}
 		job.HasIndex = true
-		if got := Check(job).NeedsIndex; got != want {
-			t.Errorf("cd %s: got NeedsIndex %v, want %v", dir, got, want)
+		if got := Check(job).IndexNames != nil; got != want {
+			t.Errorf("cd %s: got an index %v, want %v", dir, got, want)
 		}
 	}
 }
@@ -124,8 +128,8 @@ func TestAbsolutePaths(t *testing.T) {
 		false: {"cd p", "cd $PWD/p", `cd "$(dirname "$0")/p"`, "# cd ~/p", "echo ~/p", "cd ~/p$1"},
 	} {
 		for _, script := range scripts {
-			if got := Check(scriptJob(script)).Paths; slices.Contains(got, Path{"line 1 of the script", home("p")}) != want {
-				t.Errorf("%s: got %q, want ~/p among them: %v", script, got, want)
+			if got := Check(scriptJob(script)).Paths; slices.ContainsFunc(got, func(p Path) bool { return p.Place == "line 1 of the script" && p.Path == home("p") }) != want {
+				t.Errorf("%s: got %v, want ~/p among them: %v", script, got, want)
 			}
 		}
 	}
@@ -151,7 +155,8 @@ func TestGraceWarning(t *testing.T) {
 
 func TestPausesOfScriptThatDoesNotWait(t *testing.T) {
 	for script, want := range map[string]time.Duration{
-		"train; board & sleep 2":                  0,
+		"train; board & sleep 2":                  2 * time.Second,
+		"train & sleep 2m; tail log":              2 * time.Minute,
 		"a & sleep 30; b & sleep 30":              maxStagger,
 		"a & sleep 300; b &":                      maxStagger,
 		"for i in 1 2; do train & sleep 30; done": maxStagger,
@@ -168,10 +173,10 @@ func TestReportOfASweepHasTheFindingsOfAllJobs(t *testing.T) {
 	first := errors.New("first")
 	var got Report
 	got.Add(Report{Warnings: []string{"a"}, Paths: []Path{{Path: "/a"}}})
-	got.Add(Report{Refusal: first, Warnings: []string{"a", "b", "c"}, NeedsIndex: true, Daemons: Daemons{hasContainer: true}})
+	got.Add(Report{Refusal: first, Warnings: []string{"a", "b", "c"}, IndexNames: []string{"i"}, Daemons: Daemons{hasContainer: true}})
 	got.Add(Report{Refusal: errors.New("second"), Paths: []Path{{Path: "/b"}}})
 	want := Report{
-		Refusal: first, Warnings: []string{"a", "b", "c"}, NeedsIndex: true,
+		Refusal: first, Warnings: []string{"a", "b", "c"}, IndexNames: []string{"i"},
 		Paths: []Path{{Path: "/a"}, {Path: "/b"}}, Daemons: Daemons{hasContainer: true},
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -1,85 +1,178 @@
 package jobscript
 
 import (
-	"cmp"
-	"os"
-	"path/filepath"
+	"fmt"
 	"slices"
+	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file finds the statements that replace the GPUs of a job, also in the files that a shell reads at its start.
+// This file finds the statements that select other GPUs than those of the job.
 
-const gpuVariable = "CUDA_VISIBLE_DEVICES"
+const (
+	gpuVariable = "CUDA_VISIBLE_DEVICES"
+	amdVariable = "ROCR_VISIBLE_DEVICES"
+)
 
-func (c *checker) changesGPUs(at place) {
-	text := c.warn(gpuVariable, "%s changes %s, which treenode sets to the job's own GPUs. The job may then use the GPU of another job; remove the setting", at, gpuVariable)
-	if text != "" {
+// selectors are the variables that keep a job on its own GPUs. HIP_VISIBLE_DEVICES only chooses among those.
+var selectors = []string{gpuVariable, amdVariable}
+
+var (
+	// gpuStatement matches a whole statement of Python, Julia, Perl, Ruby, R or csh that sets a selector, with its value.
+	gpuStatement = lazyregexp.New(`^\s*(?:import os;\s*)?(?:(?:os\.)?environ\[|\$?ENV[\[{]|Sys\.setenv\(|os\.putenv\(|setenv )\s*["']?(` +
+		gpuVariable + `|` + amdVariable + `)["']?(?:[\]}]?\s*=|,|\s)\s*([^=\s#][^#\n]*)`)
+	// gpuList matches the start of a value that is written out.
+	gpuList = lazyregexp.New(`^(["'](\d[\d, ]*|(GPU|MIG)-[^"']*)["']|\d[\d,]*)[\s;)]*($|;)`)
+	// unconditionalBlock matches the first line of a block of Python that runs whenever its script does.
+	unconditionalBlock = lazyregexp.New(`^\s*(if __name__\s*==|def main\(|try:|with |for )`)
+)
+
+// A Selection is a statement with which a job would use GPUs other than its own, if its machine has any.
+type Selection struct {
+	// Reason names the statement and its remedy.
+	Reason string
+	// IsAMD is set if the statement selects AMD's GPUs, and not NVIDIA's.
+	IsAMD bool
+	// IsOutside is set if a daemon does the work, so that a machine which confines jobs does not confine it.
+	IsOutside bool
+}
+
+// isGPUVariable reports whether a variable names the job's own GPUs when the job starts.
+func isGPUVariable(name string) bool {
+	return slices.Contains(selectors, name) || name == "NVIDIA_VISIBLE_DEVICES" || name == "HIP_VISIBLE_DEVICES"
+}
+
+func mentionsGPUs(parent syntax.Node) bool {
+	for node := range syntax.Preorder(parent) {
+		if p, ok := node.(*syntax.ParamExp); ok && isGPUVariable(nameOf(p)) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *checker) addSelection(s Selection) {
+	if len(c.report.Selections) < maxWarnings {
+		c.report.Selections = addNew(c.report.Selections, s)
+	}
+}
+
+func describeChange(at place, name string) string {
+	return fmt.Sprintf("%s changes %s, which treenode sets to the job's own GPUs. The job may then use the GPU of another job; remove the setting", at, name)
+}
+
+func (c *checker) warnOfGPUs(at place, name string) {
+	if at.certainty == never {
+		return
+	}
+	if text := c.warn(name, "%s", describeChange(at, name)); text != "" {
 		c.report.GPUWarnings = append(c.report.GPUWarnings, text)
 	}
 }
 
-// assignGPUs warns of an assignment to gpuVariable, unless the new value hides all GPUs or is derived from the job's value.
-func (s *shell) assignGPUs(at place, a *syntax.Assign) {
-	if a.Name.Value != gpuVariable || a.Value == nil || mentions(a.Value, gpuVariable) {
+// changeGPUs records the first statement that replaces a selector. It only warns if the statement may be harmless.
+func (c *checker) changeGPUs(at place, name string, isCertain bool) {
+	switch {
+	case !isCertain || at.isDoubtful || at.certainty == never:
+		c.warnOfGPUs(at, name)
+	case !c.refused[name]:
+		c.refused[name] = true
+		c.addSelection(Selection{Reason: describeChange(at, name), IsAMD: name == amdVariable})
+	}
+}
+
+// mayBeOwn reports whether a value is, or may be, made from the job's own GPUs.
+func (c *checker) mayBeOwn(value string) bool {
+	return strings.Contains(value, ownGPUs) || (c.readsGPUs && strings.Contains(value, unknown))
+}
+
+// isChosen reports whether a statement is near certain to select GPUs by a value. A computed value under a condition is
+// usually an option that the caller need not give.
+func isChosen(at place, value string) bool {
+	return at.certainty == always || !strings.Contains(value, unknown)
+}
+
+// setGPUs follows an assignment. A value that hides all GPUs, or that is made from the job's own, is harmless.
+func (c *checker) setGPUs(at place, name, value string) {
+	hidesAll := value == "" || value == "-1" || isListed("none void nodevfiles", strings.ToLower(value))
+	if slices.Contains(selectors, name) && !hidesAll && !c.mayBeOwn(value) {
+		c.changeGPUs(at, name, isChosen(at, value))
+	}
+}
+
+// unsetGPUs follows the removal of variables. A script that has read its GPUs may pass them on in another way.
+func (c *checker) unsetGPUs(at place, names []string) {
+	for _, name := range names {
+		if slices.Contains(selectors, name) {
+			c.changeGPUs(at, name, !c.readsGPUs && at.certainty == always)
+		}
+	}
+}
+
+// containerGPUs follows a container that treenode does not start itself.
+func (c *checker) containerGPUs(at place, r container.GPURequest) {
+	if r.Option == "" || at.isDoubtful || c.mayBeOwn(r.Option+r.Limit) || !isChosen(at, r.Option) {
 		return
 	}
-	if value := s.literal(a.Value.Parts); value != "" && value != "-1" {
-		s.changesGPUs(at)
+	remedy := `--gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER"`
+	if r.IsAMD {
+		remedy = `--env ` + amdVariable + ` --label "treenode.claim=$TREENODE_CONSUMER"`
 	}
+	reason := fmt.Sprintf("%s starts a container with %s, so it may use the GPU of another job. Make \"docker run\" itself the command of a job with --gpus, "+
+		"or write in a script: %s", at, strings.ReplaceAll(r.Option, unknown, "…"), remedy)
+	c.addSelection(Selection{Reason: reason, IsAMD: r.IsAMD, IsOutside: true})
 }
 
-// startupFiles follows the files that a shell reads before its script.
-func (c *checker) startupFiles(at place, program string, o options) {
-	changedDir, lastWork := c.changedDir, c.lastWork
-	paths, daemons := c.report.Paths, c.report.Daemons
-	s := c.newShell(program)
-	for _, path := range startupPaths(filepath.Base(program), o) {
-		s.source(at.atMost(guarded), path) // what these files do with Slurm is no part of the job
+// tmuxGPUs follows a call of tmux. If that is the whole job, the GPUs were claimed for the session, which does not get them.
+func (c *checker) tmuxGPUs(at place, args []string) {
+	if at.isNested || c.job.LacksGPUs || !usesRunningTmux(args) {
+		return
 	}
-	c.changedDir, c.lastWork = changedDir, lastWork
-	c.report.Paths, c.report.Daemons = paths, daemons
+	const reason = "a tmux server is already running, and would start the session outside this job, where it may use the GPU of another job. " +
+		"Put \"treenode run\" inside tmux: tmux new-session -d -s NAME 'treenode run --gpus 1 -- COMMAND'"
+	c.addSelection(Selection{Reason: reason, IsOutside: true})
+	c.addSelection(Selection{Reason: reason, IsOutside: true, IsAMD: true})
 }
 
-// startupPaths returns the files that a shell reads, as the manuals of bash, zsh and dash list them.
-func startupPaths(shell string, o options) (paths []string) {
-	home := os.Getenv("HOME")
-	if shell == "zsh" {
-		dir := cmp.Or(os.Getenv("ZDOTDIR"), home)
-		paths = append(paths, dir+"/.zshenv")
-		if o.login {
-			paths = append(paths, dir+"/.zprofile", dir+"/.zlogin")
-		}
-		if o.interactive {
-			paths = append(paths, dir+"/.zshrc")
-		}
-		return paths
+// gpuStatements finds the settings of selectors that are certain to run in a script that is not parsed. It goes by the
+// indentation of the lines. args are the script's command line.
+func (c *checker) gpuStatements(at place, text []byte, args []string) {
+	script := string(text)
+	if !strings.Contains(script, "_VISIBLE_DEVICES") {
+		return
 	}
-	if o.login && !o.noProfile {
-		profiles := []string{home + "/.profile"}
-		if shell == "bash" {
-			profiles = []string{home + "/.bash_profile", home + "/.bash_login", home + "/.profile"}
-		}
-		if i := slices.IndexFunc(profiles, exists); i >= 0 {
-			paths = append(paths, profiles[i])
-		}
-		system, _ := filepath.Glob("/etc/profile.d/*.sh") // the pattern is valid
-		paths = append(paths, system...)
-		paths = append(paths, "/etc/profile")
+	type block struct {
+		indent        int
+		isConditional bool
 	}
-	switch {
-	case shell == "bash" && !o.interactive:
-		paths = append(paths, os.Getenv("BASH_ENV"))
-	case shell == "bash" && !o.login && !o.noRC:
-		paths = append(paths, cmp.Or(o.rcFile, home+"/.bashrc"), "/etc/bash.bashrc")
-	case shell != "bash" && o.interactive:
-		paths = append(paths, os.Getenv("ENV"))
+	var blocks []block
+	inString, readsGPUs := false, c.readsGPUs
+	mayHide := slices.ContainsFunc(args, func(arg string) bool { return arg == "" || strings.HasSuffix(arg, "-1") })
+	at.line = 0
+	for line := range strings.Lines(script) {
+		at.line++
+		code, wasInString := strings.TrimLeft(line, " \t"), inString
+		if (strings.Count(line, `"""`)+strings.Count(line, "'''"))%2 == 1 {
+			inString = !inString
+		}
+		if wasInString || strings.TrimSpace(code) == "" || code[0] == '#' || code[0] == ')' {
+			continue
+		}
+		indent := len(line) - len(code)
+		blocks = slices.DeleteFunc(blocks, func(b block) bool { return b.indent >= indent })
+		if match := gpuStatement.FindStringSubmatch(line); match == nil {
+			readsGPUs = readsGPUs || (strings.Contains(code, "_VISIBLE_DEVICES") && !printCall.MatchString(code))
+		} else if value := match[2]; !slices.ContainsFunc(blocks, func(b block) bool { return b.isConditional }) {
+			isHarmless := slices.ContainsFunc([]string{"_VISIBLE_DEVICES", `""`, `''`, "-1"}, func(part string) bool { return strings.Contains(value, part) })
+			isComputed := !isHarmless && !readsGPUs && !mayHide
+			if gpuList.MatchString(value) || (isComputed && at.certainty == always) {
+				c.changeGPUs(at, match[1], true)
+			}
+		}
+		blocks = append(blocks, block{indent, !unconditionalBlock.MatchString(line)})
 	}
-	return paths
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }

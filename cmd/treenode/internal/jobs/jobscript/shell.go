@@ -3,7 +3,6 @@ package jobscript
 import (
 	"bytes"
 	"cmp"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +26,10 @@ type shell struct {
 	exported map[string]bool
 	// stopsAtUnset and exportsAll are set after "set -u" and "set -a".
 	stopsAtUnset, exportsAll bool
+	// args are the script's arguments, from $1.
+	args []string
+	// mayReturnEarly is set for the start-up files of a shell that is not interactive, which often return at their top.
+	mayReturnEarly bool
 	// traps have the code that runs after all other statements.
 	traps []trap
 }
@@ -64,6 +67,7 @@ func parse(text []byte, language syntax.LangVariant) (*syntax.File, error) {
 func (c *checker) shell(at place, program string, o options, text []byte) {
 	changedDir, dir := c.changedDir, c.values["PWD"]
 	s := c.newShell(program)
+	s.args = o.args
 	s.setOptions(o)
 	s.run(at, text)
 	lastWork, pauses := c.lastWork, c.pauses // a trap only cleans up
@@ -79,6 +83,7 @@ func (c *checker) shell(at place, program string, o options, text []byte) {
 func (s *shell) setOptions(o options) {
 	s.stopsAtUnset = s.stopsAtUnset || o.noUnset
 	s.exportsAll = s.exportsAll || o.allExport
+	s.checksStatus = s.checksStatus || o.errExit
 }
 
 func (s *shell) run(at place, text []byte) {
@@ -98,10 +103,24 @@ func (s *shell) statements(at place, list []*syntax.Stmt) {
 		if isExit(stmt) { // authors often keep old commands after an exit
 			return
 		}
-		if s.leavesWithoutSlurm(stmt) {
+		if s.leavesWithoutScheduler(stmt) {
 			at = at.atMost(guarded)
+			at.isDoubtful = true
+		}
+		if _, isDeclaration := stmt.Cmd.(*syntax.FuncDecl); !isDeclaration && leaves(stmt) {
+			at = s.afterExit(at, stmt)
 		}
 	}
+}
+
+// afterExit returns the place of the statements after one that may skip them.
+func (s *shell) afterExit(at place, stmt *syntax.Stmt) place {
+	mayReturn := calls(stmt, "return")
+	at.isDoubtful = at.isDoubtful || mentionsGPUs(stmt) || (mayReturn && s.mayReturnEarly)
+	if mayReturn {
+		return s.newBranch(at)
+	}
+	return at
 }
 
 // isExit reports whether a statement certainly skips the statements after it.
@@ -110,13 +129,14 @@ func isExit(stmt *syntax.Stmt) bool {
 	return ok && len(cmd.Args) > 0 && cmd.Args[0].Lit() == "exit"
 }
 
-// leavesWithoutSlurm reports whether a statement tests for Slurm, and may skip the statements after it.
-func (s *shell) leavesWithoutSlurm(stmt *syntax.Stmt) bool {
+// leavesWithoutScheduler reports whether a statement tests for a scheduler, and may skip the statements after it.
+func (s *shell) leavesWithoutScheduler(stmt *syntax.Stmt) bool {
 	switch cmd := stmt.Cmd.(type) {
 	case *syntax.IfClause:
-		return s.branch(cmd.Cond...) == guarded && !slices.ContainsFunc(cmd.Cond, comparesNumbers) && leaves(stmt)
+		isGuard := slices.ContainsFunc(cmd.Cond, func(stmt *syntax.Stmt) bool { return s.testsForScheduler(stmt) })
+		return isGuard && !slices.ContainsFunc(cmd.Cond, comparesNumbers) && leaves(stmt)
 	case *syntax.BinaryCmd:
-		return isTest(cmd.X) && s.testsForSlurm(cmd.X) && !comparesNumbers(cmd.X) && leaves(cmd.Y)
+		return isTest(cmd.X) && s.testsForScheduler(cmd.X) && !comparesNumbers(cmd.X) && leaves(cmd.Y)
 	}
 	return false
 }
@@ -138,9 +158,12 @@ func comparesNumbers(condition *syntax.Stmt) bool {
 	return false
 }
 
-func leaves(stmt *syntax.Stmt) bool {
+func leaves(stmt *syntax.Stmt) bool { return calls(stmt, "exit return exec") }
+
+// calls reports whether a statement has a call of one of the listed commands.
+func calls(stmt *syntax.Stmt, names string) bool {
 	for node := range syntax.Preorder(stmt) {
-		if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 && slices.Contains([]string{"exit", "return", "exec"}, cmd.Args[0].Lit()) {
+		if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 && isListed(names, cmd.Args[0].Lit()) {
 			return true
 		}
 	}
@@ -160,18 +183,14 @@ func isTest(stmt *syntax.Stmt) bool {
 	return false
 }
 
-// branch returns the certainty of the statements that depend on a condition.
-func (s *shell) branch(condition ...*syntax.Stmt) certainty {
-	if slices.ContainsFunc(condition, func(stmt *syntax.Stmt) bool { return s.testsForSlurm(stmt) }) {
-		return guarded
-	}
-	return sometimes
-}
-
 func (s *shell) statement(at place, stmt *syntax.Stmt) {
-	pauses := s.pauses
+	lastWork, pauses := s.lastWork, s.pauses
 	at.line = stmt.Pos().Line()
-	at.isCaptured = at.isCaptured || slices.ContainsFunc(stmt.Redirs, capturesOutput)
+	at.writesFile = at.writesFile || slices.ContainsFunc(stmt.Redirs, capturesOutput)
+	at.isCaptured = at.isCaptured || at.writesFile
+	if cmd, ok := stmt.Cmd.(*syntax.CallExpr); isTest(stmt) || (ok && prints(cmd)) {
+		at.acceptsEmpty = true
+	}
 	at.usage, at.assigning = s.usageOf(at, stmt), nil
 	for _, r := range stmt.Redirs {
 		switch r.Op {
@@ -179,6 +198,8 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 			s.word(at, r.Hdoc, asText)
 		case syntax.WordHdoc:
 			s.word(at, r.Word, asText)
+		case syntax.RdrIn: // a missing file is an error that harms nothing
+			s.word(at, r.Word, asAnything)
 		default:
 			s.word(at, r.Word, asPath)
 		}
@@ -194,20 +215,9 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 		s.statements(at, cmd.Stmts)
 	case *syntax.IfClause:
 		at.choosesDefault = onlyCalls(stmt, doesNoWork)
-		for ; cmd != nil; cmd = cmd.Else {
-			s.statements(at, cmd.Cond)
-			at = at.atMost(s.branch(cmd.Cond...))
-			s.statements(at, cmd.Then)
-		}
+		s.conditional(at, cmd)
 	case *syntax.CaseClause:
-		s.word(at, cmd.Word, asText)
-		for _, item := range cmd.Items {
-			branch := sometimes
-			if s.testsForSlurm(cmd.Word) || slices.ContainsFunc(item.Patterns, func(w *syntax.Word) bool { return s.testsForSlurm(w) }) {
-				branch = guarded
-			}
-			s.statements(at.atMost(branch), item.Stmts)
-		}
+		s.cases(at, cmd)
 	case *syntax.BinaryCmd:
 		if !isTest(cmd.Y) { // otherwise this is the condition of an outer statement
 			at.choosesDefault = onlyCalls(stmt, doesNoWork)
@@ -215,12 +225,20 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 		s.binary(at, cmd)
 	case *syntax.ForClause:
 		s.children(at, cmd.Loop)
+		at = s.newBranch(at)
 		if loop, ok := cmd.Loop.(*syntax.WordIter); ok && loop.Name != nil {
+			first := unknown
+			if len(loop.Items) > 0 {
+				first = s.certain(at, loop.Items[0])
+			}
 			s.set(loop.Name.Value)
+			s.facts[loop.Name.Value] = fact{first, at.branch}
 		}
 		s.loop(at, cmd.Do)
 	case *syntax.WhileClause:
-		s.loop(at, slices.Concat(cmd.Cond, cmd.Do))
+		s.loop(s.newBranch(at), slices.Concat(cmd.Cond, cmd.Do))
+	case *syntax.Subshell:
+		s.statements(s.newBranch(at), cmd.Stmts)
 	case *syntax.DeclClause:
 		for _, a := range cmd.Args {
 			s.assign(at, a, cmd.Variant.Value == "export")
@@ -230,8 +248,10 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	default:
 		s.children(at, cmd)
 	}
-	if stmt.Background {
-		s.lastWork = &work{at: at, inBackground: true, followsPause: pauses > 0}
+	if stmt.Background && isMonitor(stmt) {
+		s.lastWork, s.pauses = lastWork, pauses
+	} else if stmt.Background {
+		s.lastWork = &work{at: at, inBackground: true, followsPause: pauses > 0, isDetached: calls(stmt, "nohup setsid")}
 		s.pauses = pauses
 	}
 }
@@ -239,14 +259,19 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 func (s *shell) binary(at place, cmd *syntax.BinaryCmd) {
 	isPipe, left := cmd.Op == syntax.Pipe || cmd.Op == syntax.PipeAll, at
 	left.isCaptured = at.isCaptured || isPipe
+	left.isChecked = at.isChecked || !isPipe
+	v := s.decide(at, cmd.X)
+	if cmd.Op == syntax.OrStmt {
+		v = v.not()
+	}
 	s.statement(left, cmd.X)
 	switch {
 	case isPipe:
 		at.hasInput = true
-	case isTest(cmd.X) || s.callsFunction(cmd.X):
-		at = at.atMost(s.branch(cmd.X))
+	case isTest(cmd.X) || s.callsFunction(cmd.X) || v != undecided:
+		at = s.enter(at, v, cmd.X)
 	case cmd.Op == syntax.OrStmt:
-		at = at.atMost(sometimes)
+		at = s.enter(at, undecided)
 	}
 	s.statement(at, cmd.Y)
 }
@@ -265,7 +290,9 @@ func (s *shell) children(at place, parent syntax.Node) {
 	case *syntax.WordIter, *syntax.ArrayExpr:
 		role = asAnything
 	case *syntax.CmdSubst, *syntax.ProcSubst:
-		at.isCaptured = true
+		at = s.newBranch(at)
+		at.isCaptured, at.writesFile = true, false
+		at.isReport = at.isReport || at.usage == printed
 	}
 	syntax.Walk(parent, func(node syntax.Node) bool {
 		switch node := node.(type) {
@@ -275,6 +302,9 @@ func (s *shell) children(at place, parent syntax.Node) {
 		case *syntax.Word:
 			if isArithmetic { // in arithmetic, a variable needs no "$"
 				s.readVariable(at, node.Lit())
+				if !s.isUnset(node.Lit()) { // the expression may assign it
+					s.facts[node.Lit()] = fact{value: unknown}
+				}
 			}
 			s.word(at, node, role)
 			return false
@@ -284,27 +314,46 @@ func (s *shell) children(at place, parent syntax.Node) {
 }
 
 func (s *shell) call(at place, cmd *syntax.CallExpr) {
-	for _, a := range cmd.Assigns {
-		s.assign(at, a, len(cmd.Args) > 0)
-	}
 	if len(cmd.Args) == 0 {
+		for _, a := range cmd.Assigns {
+			s.assign(at, a, false)
+		}
 		return
 	}
 	args := make([]string, len(cmd.Args))
 	for i, w := range cmd.Args {
 		args[i] = s.literal(w.Parts)
 	}
-	name := args[0]
-	role := roleOfArguments(filepath.Base(unwrap(args).args[0]))
-	for _, w := range cmd.Args {
-		s.word(at, w, role)
+	name, program := args[0], filepath.Base(unwrap(args).args[0])
+	if len(cmd.Assigns) > 0 { // they hold only for this command
+		at = s.newBranch(at)
+	}
+	prefix := at
+	prefix.isForOwnProgram = program == ownProgram
+	for _, a := range cmd.Assigns {
+		s.assign(prefix, a, true)
+	}
+	role := roleOfArguments(program)
+	if role == asArgument && s.functions[name].body != nil { // the function may have a default
+		role = asAnything
+	}
+	for i, w := range cmd.Args {
+		if role == asArgument && i <= len(args)-len(unwrap(args).args) { // the program, and wrappers such as env
+			s.word(at, w, asAnything)
+		} else {
+			s.word(at, w, role)
+		}
+	}
+	s.readsGPUs = s.readsGPUs || (name == "printenv" && at.isCaptured && slices.ContainsFunc(args, isGPUVariable))
+	if s.failedLaunch != nil && at.certainty == always && !slices.Contains(launchers, program) {
+		s.failedLaunch.isHidden = true
 	}
 	if f := s.functions[name]; f.body != nil {
 		s.callFunction(at, f)
 		return
 	}
 	expanded := s.expand(cmd.Args...)
-	s.notePaths(at, expanded)
+	s.notePaths(at, expanded, cmd.Args)
 	s.noteWork(at, args)
 	switch name {
 	case "cd", "pushd":
@@ -318,10 +367,17 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 			s.set(args[2])
 		}
 	case "set":
-		s.setOptions(shellOptions(args[1:]))
+		o := shellOptions(args[1:])
+		s.setOptions(o)
+		if o.origin != fromInput || slices.Contains(args, "--") {
+			s.args = []string{unknown}
+		}
+	case "shift":
+		s.args = []string{unknown}
 	case "unset":
-		if slices.Contains(args, gpuVariable) {
-			s.changesGPUs(at)
+		s.unsetGPUs(at, args)
+		for _, arg := range args[1:] {
+			s.facts[arg] = fact{value: unknown}
 		}
 	case "trap":
 		if len(args) > 2 {
@@ -333,6 +389,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 			s.source(at, args[1])
 		}
 	default:
+		s.hasUnknownCode = s.hasUnknownCode || name == "eval"
 		// Code after -c is read like a file, so it counts towards maxScripts.
 		if _, code := ShellCode(args); code != "" {
 			s.scripts++
@@ -343,7 +400,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		if _, code := ShellCode(args); code == "" {
 			expanded = strings.Fields(strings.Join(expanded, " ")) // a variable may have several words
 		}
-		s.noteDaemon(expanded)
+		s.noteDaemon(at, expanded)
 	}
 }
 
@@ -355,7 +412,7 @@ func (s *shell) callFunction(at place, f function) {
 	}
 	before := s.lastWork
 	s.called[key], s.lastWork = nil, nil
-	at.name = f.file
+	at.name, at.inFunction = f.file, true
 	s.statement(at, f.body)
 	s.called[key] = s.lastWork
 	s.lastWork = cmp.Or(s.lastWork, before)
@@ -363,6 +420,7 @@ func (s *shell) callFunction(at place, f function) {
 
 // source follows a file that the shell reads. Such a file often serves other purposes too, and may return early.
 func (s *shell) source(at place, path string) {
+	isComputed := strings.Contains(path, unknown)
 	if rest, ok := strings.CutPrefix(path, unknown+"/"); ok { // as in $(dirname "$0")/env.sh
 		path = filepath.Join(filepath.Dir(at.name), rest)
 	}
@@ -370,6 +428,7 @@ func (s *shell) source(at place, path string) {
 	s.changedDir = false // reading the wrong file is better than missing the variables that the right file sets
 	text := s.read(path)
 	s.changedDir = changedDir
+	s.hasUnknownCode = s.hasUnknownCode || (isComputed && text == nil)
 	if text != nil {
 		at.name = path
 		s.run(at.atMost(sometimes), text)
@@ -388,7 +447,7 @@ func (s *shell) substitute(parts []syntax.WordPart, values map[string]string) st
 		case *syntax.Lit:
 			value = part.Value
 			if i == 0 && strings.HasPrefix(value+"/", "~/") {
-				value = os.Getenv("HOME") + value[1:]
+				value = s.getenv("HOME") + value[1:]
 			}
 		case *syntax.SglQuoted:
 			value = part.Value
@@ -398,7 +457,7 @@ func (s *shell) substitute(parts []syntax.WordPart, values map[string]string) st
 			name := nameOf(part)
 			known, isAssigned := values[name]
 			if !isAssigned && !s.assigned[name] {
-				known = os.Getenv(name)
+				known = s.getenv(name)
 			}
 			switch {
 			case part.Exp == nil && part.Repl == nil:

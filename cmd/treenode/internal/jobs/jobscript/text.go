@@ -17,11 +17,11 @@ var (
 	gpuSetting = lazyregexp.New(`^[^#]*(\b` + gpuVariable + `["']?[\]}]?\s*=\s*[^=\s]|(putenv\(|update\(\{)\s*["']` + gpuVariable + `)`)
 	// hidesGPUs matches an assignment that leaves the job no GPU.
 	hidesGPUs = lazyregexp.New(`=\s*["'](-1)?["']`)
-	// slurmLookup matches how these languages read a variable of Slurm, and the start of any default.
-	slurmLookup = lazyregexp.New(`(?:environ\[|environ\.get\(|getenv\(|ENV[\[{]|\$\{?)\s*["']?(SLURMD?_[A-Z0-9_]+)(["']\s*,|["']?[)\]}]\s*(?:or\b|\|\||//)|:?-)?`)
-	// slurmMembership and presenceTest match Python's tests of whether a variable is set.
-	slurmMembership = lazyregexp.New(`(SLURMD?_[A-Z0-9_]+)["']\s+(?:not\s+)?in\s`)
-	presenceTest    = lazyregexp.New(`if\s+(not\s+)?[\w.]+\(["']\w+["']\)\s*(:|is\b|and\b|else\b)`)
+	// variableLookup matches how these languages read a variable, and the start of any default.
+	variableLookup = lazyregexp.New(`(?:environ\[|environ\.get\(|getenv\(|ENV[\[{]|\$\{?)\s*["']?([A-Z][A-Z0-9_]+)(["']\s*,|["']?[)\]}]\s*(?:or\b|\|\||//)|:?-)?`)
+	// membershipTest and presenceTest match Python's tests of whether a variable is set.
+	membershipTest = lazyregexp.New(`([A-Z][A-Z0-9_]+)["']\s+(?:not\s+)?in\s`)
+	presenceTest   = lazyregexp.New(`if\s+(not\s+)?[\w.]+\(["']\w+["']\)\s*(:|is\b|and\b|else\b)`)
 	// printCall matches a line that only prints.
 	printCall = lazyregexp.New(`^\s*(echo|print|println|puts|log\w*\.(debug|info|warning))\b[^;>|]*$`)
 
@@ -40,21 +40,22 @@ func UsesOwnDirectory(script []byte) bool {
 // patterns checks a script that is not parsed. Its findings are less certain, so they are only warnings.
 func (c *checker) patterns(at place, text []byte) {
 	at.line = 0
+	at = at.atMost(sometimes)
 	isTested := map[string]bool{}
 	for line := range strings.Lines(string(text)) {
 		at.line++
 		if strings.Contains(line, gpuVariable) && gpuSetting.MatchString(line) && !hidesGPUs.MatchString(line) {
-			c.changesGPUs(at)
+			c.warnOfGPUs(at, gpuVariable)
 		}
 		c.noteChdir(at, line)
-		if !strings.Contains(line, "SLURM") || strings.Contains(line, "TREENODE_") {
+		if !mayNameScheduler(line) || strings.Contains(line, "TREENODE_") {
 			continue
 		}
 		code, _, _ := strings.Cut(line, "#")
-		for _, match := range slurmMembership.Compiled().FindAllStringSubmatch(code, -1) {
+		for _, match := range membershipTest.Compiled().FindAllStringSubmatch(code, -1) {
 			isTested[match[1]] = true
 		}
-		for _, match := range slurmLookup.Compiled().FindAllStringSubmatch(code, -1) {
+		for _, match := range variableLookup.Compiled().FindAllStringSubmatch(code, -1) {
 			name, hasDefault := match[1], match[2] != ""
 			mayRaise := strings.HasPrefix(match[0], "environ[")
 			isTested[name] = isTested[name] || (!mayRaise && presenceTest.MatchString(code))
@@ -85,12 +86,12 @@ func (c *checker) lineEndings(at place, text []byte, file *syntax.File) {
 		}
 		const format = `%s ends as on Windows, which a shell takes as a part of the command. Run: sed -i 's/\r$//' %s`
 		path := at.name
-		if !exists(path) {
+		if !exists(c.resolve(path)) {
 			path = "FILE"
 		}
 		if at.certainty == always {
 			c.refuse(at.name, format, at, path)
-		} else {
+		} else if at.certainty != never {
 			c.warn(at.name, format, at, path)
 		}
 		return
@@ -121,7 +122,7 @@ func linesEndingInData(file *syntax.File) map[uint]bool {
 }
 
 // bashFeatures warns if a script without a #! line needs bash. Such a script runs with sh, and dash goes on after a
-// command that it does not know.
+// command that it does not know, so a command that is certain to run is refused.
 func (c *checker) bashFeatures(at place, text []byte) {
 	if path, _ := filepath.EvalSymlinks("/bin/sh"); filepath.Base(path) == "bash" {
 		return
@@ -133,17 +134,33 @@ func (c *checker) bashFeatures(at place, text []byte) {
 	if err == nil && !callsBashBuiltin(file) {
 		return
 	}
+	if err == nil && at.certainty == always {
+		for _, stmt := range file.Stmts {
+			if isExit(stmt) {
+				break
+			}
+			if name := bashBuiltin(stmt.Cmd); name != "" && !bytes.Contains(text, []byte(name+"()")) {
+				at.line = stmt.Pos().Line()
+				c.refuse("bash", "%s uses %s, one of the features of bash, but the script runs with sh, which would go on without it. Make \"#!/bin/bash\" its first line", at, name)
+			}
+		}
+	}
 	c.warn("bash", "%s uses features of bash, but runs with sh; make \"#!/bin/bash\" its first line", at.name)
 }
 
 func callsBashBuiltin(file *syntax.File) bool {
 	for node := range syntax.Preorder(file) {
-		if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 {
-			switch cmd.Args[0].Lit() {
-			case "source", "[[", "declare", "let", "pushd", "shopt", "mapfile", "readarray":
-				return true
-			}
+		if bashBuiltin(node) != "" {
+			return true
 		}
 	}
 	return false
+}
+
+// bashBuiltin returns the name of the command that a node calls, if sh lacks that command, or else "".
+func bashBuiltin(node syntax.Node) string {
+	if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 && isListed("source [[ declare let pushd shopt mapfile readarray", cmd.Args[0].Lit()) {
+		return cmd.Args[0].Lit()
+	}
+	return ""
 }

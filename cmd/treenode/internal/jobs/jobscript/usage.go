@@ -8,10 +8,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// This file decides whether it matters that a variable of Slurm is not set.
-
-// IndexVariable is the index of a task in one of Slurm's arrays.
-const IndexVariable = "SLURM_ARRAY_TASK_ID"
+// This file decides whether it matters that a variable of a scheduler is not set.
 
 // usage is what a statement does with a variable.
 type usage int
@@ -26,19 +23,22 @@ const (
 	optional
 )
 
-// readVariable warns if the job depends on an unset variable of Slurm, directly or through the named variable.
+// readVariable warns if the job depends on an unset variable of a scheduler, directly or through the named variable.
 func (c *checker) readVariable(at place, name string) {
-	if at.certainty == guarded {
+	if at.certainty >= guarded {
 		return
 	}
 	reads := c.sources[name]
 	if c.isUnset(name) {
 		reads = []gap{{name: name, at: at}}
 		isPlain := at.usage == needed || at.usage == printed
-		c.readsIndex = c.readsIndex || (isPlain && name == IndexVariable)
-		// In a sweep, even a default is wrong, because all jobs would do the same task.
-		if name == IndexVariable && c.job.TaskVariable != "" {
-			at.usage, at.assigning = needed, nil
+		isIndex := slices.Contains(indexVariables, name)
+		if isPlain && isIndex {
+			c.readIndexes = addNew(c.readIndexes, name)
+		}
+		// In a sweep, even a default is probably wrong, because all jobs would do the same task.
+		if isIndex && c.job.TaskVariable != "" {
+			c.warnOfGap(reads[0])
 		}
 	}
 	c.readGaps(at, reads)
@@ -49,10 +49,24 @@ func (c *checker) readGaps(at place, reads []gap) {
 		switch {
 		case at.usage == printed, at.usage == optional:
 		case at.assigning == nil:
-			c.warn(g.name, "%s uses $%s, which is not set here; %s", g.at, g.name, c.equivalent(g.name))
+			c.warnOfGap(g)
+			c.refuseIndex(at.atMost(g.at.certainty), g)
 		case !slices.Contains(*at.assigning, g):
 			*at.assigning = append(*at.assigning, g)
 		}
+	}
+}
+
+func (c *checker) warnOfGap(g gap) {
+	c.warn(g.name, "%s uses $%s, which is not set here; %s", g.at, g.name, c.equivalent(g.name))
+}
+
+// refuseIndex refuses a job that chooses its task by an unset index. A shell takes that for 0, so no error would show it.
+func (c *checker) refuseIndex(at place, g gap) {
+	mayWork := at.isReport || (at.acceptsEmpty && c.job.TaskVariable == "")
+	if slices.Contains(indexVariables, g.name) && at.certainty == always && at.usage == needed && !mayWork {
+		c.refuse(g.name, "%s uses $%s, but that variable of another scheduler is not set here, so the job would do the wrong task.\n"+
+			"Instead, %s", g.at, g.name, c.equivalent(g.name))
 	}
 }
 

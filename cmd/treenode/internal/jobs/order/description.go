@@ -36,6 +36,8 @@ type Description struct {
 	Requeue int `json:"Requeue,omitempty"`
 	// Notify asks for a message to the chat when the job has ended; see jobfield.Notify.
 	Notify bool `json:"Notify,omitempty"`
+	// NoScriptChecks is set if the user has overridden the checks of the job's scripts. That holds for its retries too.
+	NoScriptChecks bool `json:"NoScriptChecks,omitempty"`
 
 	// Variables are the names in the environment of the job's first attempt, if its values are unknown.
 	Variables []string `json:"Variables,omitempty"`
@@ -61,8 +63,9 @@ type Attempt struct {
 type Value struct {
 	Name string `json:"Name"`
 	Text []byte `json:"Text"`
-	// Index, if not empty, is the job's value of jobscript.IndexVariable.
-	Index string `json:"Index,omitempty"`
+	// Index, if not empty, is the job's array index. It gets that in the variables IndexNames, or else in jobscript.IndexVariable.
+	Index      string   `json:"Index,omitempty"`
+	IndexNames []string `json:"IndexNames,omitempty"`
 }
 
 // ValueMap returns the job's Values by name, or nil.

@@ -198,6 +198,11 @@ func TestPathsInACommand(t *testing.T) {
 		if got := s.scriptNotes([]jobscript.Path{{Path: "/"}, {Path: project + name}}); (len(got) > 0) != want {
 			t.Errorf("a script with %s: got %q, want a warning: %t", project+name, got, want)
 		}
+		for _, runsCode := range []bool{false, true} {
+			if err := s.CheckScripts([]jobscript.Path{{Path: project + name, RunsCode: runsCode}}); (err != nil) != (want && runsCode) {
+				t.Errorf("a script with %s, for code: %t: got %v, want a refusal: %t", project+name, runsCode, err, want && runsCode)
+			}
+		}
 	}
 }
 

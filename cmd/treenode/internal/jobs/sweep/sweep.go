@@ -49,9 +49,11 @@ type Axis struct {
 	Values []string
 	// file is the path after "@", or "" if the values were on the command line.
 	file string
-	// isIndex is set by Sweep.Check if the values serve as Slurm's array index.
-	isIndex bool
+	// indexNames are the variables in which the values serve as an array index. Sweep.Check sets them.
+	indexNames []string
 }
+
+func (a Axis) placeholder() string { return "{" + a.Name + "}" }
 
 // Sweep has an axis for each --each flag. A sweep without axes has one job.
 type Sweep []Axis
@@ -160,29 +162,21 @@ func (s Sweep) ValuesOf(n int) []order.Value {
 	values := make([]order.Value, len(s))
 	for i, a := range slices.Backward(s) {
 		values[i] = order.Value{Name: a.Name, Text: []byte(a.Values[n%len(a.Values)])}
-		if a.isIndex {
-			values[i].Index = indexOf(string(values[i].Text))
+		if a.indexNames != nil {
+			values[i].Index, values[i].IndexNames = indexOf(string(values[i].Text)), a.indexNames
 		}
 		n /= len(a.Values)
 	}
 	return values
 }
 
-// Warnings returns what is probably a mistake in a sweep of the given command, or of a script.
-func (s Sweep) Warnings(args []string, script []byte) (texts []string) {
+// warnings returns what is probably a mistake in a sweep of the given command, or of a script.
+func (s Sweep) warnings(args []string, script []byte) (texts []string) {
 	all := strings.Join(args, "\x00")
-	// In a script of another language, braces are often part of the syntax. The shell may be inside the argument of "env -S".
-	usesShell := slices.ContainsFunc(strings.Fields(strings.Join(args, " ")), jobscript.IsShell)
-	shell, code := jobscript.ShellCode(args)
 	for _, a := range s {
-		placeholder, variable := "{"+a.Name+"}", Variable(a.Name)
-		if usesShell && hasPlaceholder(string(script), placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: %s is not replaced in a script, which gets the value as $%s", a.Name, placeholder, variable))
-		} else if !a.isIndex && !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
+		placeholder, variable := a.placeholder(), Variable(a.Name)
+		if a.indexNames == nil && !hasPlaceholder(all, placeholder) && !strings.Contains(strings.ToUpper(all+string(script)), variable) {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: no argument has %s, so the jobs get its value only as the variable %s", a.Name, placeholder, variable))
-		}
-		if i := slices.IndexFunc(a.Values, isSpecialInShell); i >= 0 && hasPlaceholder(code, placeholder) {
-			texts = append(texts, fmt.Sprintf("warning: --each %s: your %s will read the value %q as code; write \"$%s\" in place of %s", a.Name, shell, a.Values[i], variable, placeholder))
 		}
 		if text := a.mistake(); text != "" {
 			texts = append(texts, fmt.Sprintf("warning: --each %s: %s", a.Name, text))
@@ -225,15 +219,13 @@ func hasPlaceholder(text, placeholder string) bool {
 	return strings.Count(text, placeholder) > strings.Count(text, "$"+placeholder)
 }
 
-func isSpecialInShell(value string) bool { return strings.ContainsAny(value, " \t$`\"'\\;&|<>()*?[#~") }
-
 // MissingFromLog returns a name of --each that the pattern of --log lacks, so that jobs would share a log, or "".
 func (s Sweep) MissingFromLog(pattern string) string {
 	if pattern == "" || pattern == os.DevNull || strings.Contains(pattern, IDPattern) {
 		return ""
 	}
 	for _, a := range s {
-		if len(a.Values) > 1 && !hasPlaceholder(pattern, "{"+a.Name+"}") {
+		if len(a.Values) > 1 && !hasPlaceholder(pattern, a.placeholder()) {
 			return a.Name
 		}
 	}
@@ -249,12 +241,23 @@ func Variable(name string) string {
 func Settings(values []order.Value) (env [][]byte) {
 	for _, v := range values {
 		env = append(env, append([]byte(Variable(v.Name)+"="), v.Text...))
-		if v.Index != "" {
-			env = append(env, []byte(jobscript.IndexVariable+"="+v.Index))
+		for _, setting := range IndexSettings(v) {
+			env = append(env, []byte(setting))
 		}
 		if typed := VariablePrefix + v.Name; typed != Variable(v.Name) && !strings.Contains(typed, "-") {
 			env = append(env, append([]byte(typed+"="), v.Text...))
 		}
+	}
+	return env
+}
+
+// IndexSettings returns the variables in which a job gets a value as its array index.
+func IndexSettings(v order.Value) (env []string) {
+	if v.Index != "" && len(v.IndexNames) == 0 {
+		return []string{jobscript.IndexVariable + "=" + v.Index}
+	}
+	for _, name := range v.IndexNames {
+		env = append(env, name+"="+v.Index)
 	}
 	return env
 }

@@ -66,22 +66,41 @@ func TestValuesAreReplacedOnce(t *testing.T) {
 	}
 }
 
-func TestSweepWarnings(t *testing.T) {
+func TestSweepFindings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("saves.sh", []byte("true\ntrain >model-{x}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct{ values, args, script, want string }{
 		{"1,2", "train|--x={x}", "", ""},
 		{"1,2", "sh|-c|echo $TREENODE_EACH_X", "", ""},
 		{"1,2", "sh", "echo $TREENODE_EACH_X", ""},
 		{"a;b", `sh|-c|echo "$1"|sh|{x}`, "", ""},
 		{"1,2", "train|{y}|${x}", "", "no argument has {x}"},
-		{"1,2", "sh", "echo {x}", "not replaced in a script"},
-		{"1,2", "/usr/bin/env|-S bash -e", "train $TREENODE_EACH_X --out run-{x}", "not replaced in a script"},
+		{"1,2", "sh", "echo {x}", "refused: not replaced in a script"},
+		{"1,2", "sh", "cat >config <<E\nx: {x}\nE", "refused: line 2 of the script has {x}"},
+		{"1,2", "sh|saves.sh|{x}", "", "refused: line 2 of saves.sh has {x}"},
+		{"1,2", "sh|-c|sh saves.sh", "", "refused: line 2 of saves.sh has {x}"},
+		{"1,2", "sh", "# {x}\ntrain $TREENODE_EACH_X", ""},
+		{"1,2", "sh", `sed "s/{x}/$TREENODE_EACH_X/" template >config`, "not replaced in a script"},
+		{"1,2", "sh", `train $TREENODE_EACH_X --name '{x}'`, "not replaced in a script"},
+		{"1,2", "train|--x={X}", "", "refused: write exactly {x}"},
+		{"a b,a;b", `sh|-c|rm "{x}" '{x}' # {x}`, "", ""},
+		{"0.1,a/b=c,~/a,a#b,[1],a?", "sh|-c|train {x}", "", ""},
+		{"--lr 1 --seed 2", "sh|-c|train {x}", "", ""},
+		{"train 1 >a", "sh|-c|cd work && {x}", "", ""},
+		{"it's", "sh|-c|rm '{x}'", "", "refused: as code"},
+		{"a$b", `sh|-c|rm "{x}"`, "", "refused: as code"},
+		{"a b", `sh|-c|echo "$(rm {x})"`, "", "refused: as code"},
+		{"saves.s?", "sh|-c|rm {x}", "", "refused: as code"},
+		{"1,2", "/usr/bin/env|-S bash -e", "train $TREENODE_EACH_X --out run-{x}", "refused: not replaced in a script"},
 		{"1,2", "sh", "x=$TREENODE_EACH_X; echo ${x}", ""},
 		{"1,2", "python3", `x = os.environ["TREENODE_EACH_X"]; print(f"{x}")`, ""},
 		{"1,2", "python3", `print("{x}")`, "no argument has {x}"},
-		{"a;b", "bash|-ec|echo {x}", "", "as code"},
-		{"a;b", "bash|-l|-c|echo {x}", "", "as code"},
-		{"a;b", "bash|-euo|pipefail|-ce|echo {x}", "", "as code"},
-		{"a b", "conda|run|-n|lab|bash|-c|echo {x}", "", "your bash will read"},
+		{"a;b", "bash|-ec|echo {x}", "", "refused: as code"},
+		{"a;b", "bash|-l|-c|echo {x}", "", "refused: as code"},
+		{"a;b", "bash|-euo|pipefail|-ce|echo {x}", "", "refused: as code"},
+		{"a b", "conda|run|-n|lab|bash|-c|echo {x}", "", "refused: your bash would read"},
 		{"a b", "bash|-e|job.sh|-c|{x}", "", ""},
 		{"1-10", "train|{x}", "", "is one value"},
 		{"01-10", "train|{x}", "", "is one value"},
@@ -92,9 +111,18 @@ func TestSweepWarnings(t *testing.T) {
 		{"1e-3,1e-4", "train|{x}", "", ""},
 		{"1,1", "train|{x}", "", "repeated"},
 	} {
-		got := strings.Join(Sweep{{Name: "x", Values: strings.Split(c.values, ",")}}.Warnings(strings.Split(c.args, "|"), []byte(c.script)), "\n")
-		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("%+v: got the warnings %q", c, got)
+		job := jobscript.Job{Args: strings.Split(c.args, "|")}
+		if c.script != "" {
+			job.Script = []byte(c.script)
+		}
+		report := Sweep{{Name: "x", Values: strings.Split(c.values, ",")}}.Check(job)
+		got := strings.Join(report.Warnings, "\n")
+		if report.Refusal != nil {
+			got = "refused: " + report.Refusal.Error()
+		}
+		part, wantsRefusal := strings.CutPrefix(c.want, "refused: ")
+		if !strings.Contains(got, part) || (got == "") != (c.want == "") || (report.Refusal != nil) != wantsRefusal {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
@@ -190,6 +218,16 @@ func TestScriptOfEachJobIsChecked(t *testing.T) {
 		report := Sweep{{Name: "x", Values: strings.Split(values, ",")}}.Check(jobscript.Job{Args: []string{"./{x}"}})
 		if (report.Refusal != nil) != refused || !slices.Equal(report.Args, []string{"./{x}"}) {
 			t.Errorf("%s: got the command %q and the refusal %v, want ./{x} and a refusal: %t", values, report.Args, report.Refusal, refused)
+		}
+	}
+}
+
+func TestArrayIndexHasTheNameThatTheScriptReads(t *testing.T) {
+	for _, name := range []string{"PBS_ARRAYID", "PBS_ARRAY_INDEX", "LSB_JOBINDEX", "SGE_TASK_ID"} {
+		s := Sweep{{Name: "N", Values: []string{"7"}}}
+		report := s.Check(jobscript.Job{Args: []string{"sh"}, Script: []byte("train $" + name)})
+		if got, want := fmt.Sprintf("%s", Settings(s.ValuesOf(0))), "[TREENODE_EACH_N=7 "+name+"=7]"; got != want || report.Refusal != nil {
+			t.Errorf("got %s and the refusal %v, want %s and none", got, report.Refusal, want)
 		}
 	}
 }

@@ -1,38 +1,37 @@
 package jobscript
 
 import (
-	"os"
 	"slices"
 	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
-
-	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
-// This file finds the uses of Slurm's variables, which are empty in a job, and of srun.
-
-var (
-	slurmVariable = lazyregexp.New(`^SLURMD?_[A-Z0-9_]+$`)
-	// slurmWord matches a name or a word that suggests a test for Slurm.
-	slurmWord = lazyregexp.New(`(?i)slurm|\b(sbatch|srun|squeue|scontrol|sinfo)\b`)
-)
+// This file finds the uses of another scheduler's variables, which are empty in a job.
 
 // variables is what the statements so far have done with variables.
 type variables struct {
 	assigned map[string]bool
-	// derived has the variables whose values include an unset variable of Slurm.
+	// derived has the variables whose values include an unset variable of a scheduler.
 	derived map[string]gap
 	// paths are the assignments of a path with a gap. Each is a fault even if no later statement uses it, unless the
-	// script assigns the variable again, or tests for Slurm.
-	paths         []assignment
-	hasSlurmTests bool
-	// sources has the unset variables of Slurm from which each variable was computed.
+	// script assigns the variable again, or tests for a scheduler.
+	paths             []assignment
+	hasSchedulerTests bool
+	// sources has the unset variables of a scheduler from which each variable was computed.
 	sources map[string][]gap
 	// values has the latest value of each variable; see expand.
 	values map[string]string
-	// readsIndex is set once IndexVariable is read without a default or a test.
-	readsIndex bool
+	// facts has the values that are certain; see shell.certain.
+	facts map[string]fact
+	// ambiguous has those of ambiguousVariables that the directives so far make a scheduler's.
+	ambiguous map[string]bool
+	// hasUnknownCode is set after code that may have set any variable, as with eval.
+	hasUnknownCode bool
+	// readIndexes has the indexVariables that were read without a default or a test.
+	readIndexes []string
+	// readsGPUs is set once the job's own selection of GPUs is read, other than for a message.
+	readsGPUs bool
 }
 
 type assignment struct {
@@ -41,14 +40,19 @@ type assignment struct {
 }
 
 func newVariables() variables {
-	return variables{assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{}, values: map[string]string{"PWD": "."}}
+	return variables{
+		assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{},
+		values: map[string]string{"PWD": "."}, facts: map[string]fact{}, ambiguous: map[string]bool{},
+	}
 }
 
-// A gap is a place in a word where an unset Slurm variable without a default expands to nothing.
+// A gap is a place in a word where an unset variable of a scheduler without a default expands to nothing.
 type gap struct {
 	name   string
 	at     place
 	inPath bool
+	// isWhole is set if the gap is the whole word, or the whole value of an option.
+	isWhole bool
 }
 
 // role is what a command does with a word.
@@ -59,6 +63,8 @@ const (
 	asText role = iota
 	// asAnything is for a word that is a path if it has a slash.
 	asAnything
+	// asArgument is asAnything for a program that probably needs the word.
+	asArgument
 	asPath
 	asRemovedPath
 )
@@ -72,18 +78,21 @@ func roleOfArguments(program string) role {
 	case "rm":
 		return asRemovedPath
 	}
-	return asAnything
+	if isListed(builtins+" "+statusCommands+" "+viewers+" "+schedulerCommands+" eval wait", program) || slices.Contains(launchers, program) {
+		return asAnything
+	}
+	return asArgument
 }
 
 func (v *variables) set(name string) {
 	v.assigned[name] = true
 	delete(v.derived, name)
 	delete(v.sources, name)
-	v.values[name] = unknown
+	v.values[name], v.facts[name] = unknown, fact{value: unknown}
 	v.paths = slices.DeleteFunc(v.paths, func(a assignment) bool { return a.variable == name })
 }
 
-// replace records that a variable gets a new value. If the assignment depends on a condition that does not test for Slurm,
+// replace records that a variable gets a new value. If the assignment depends on a condition that does not test for a scheduler,
 // the variable may still have its gap afterwards.
 func (v *variables) replace(at place, name string) {
 	g, hadGap := v.derived[name]
@@ -94,26 +103,24 @@ func (v *variables) replace(at place, name string) {
 	}
 }
 
-func (v *variables) isUnset(name string) bool {
-	_, inherited := os.LookupEnv(name)
-	return strings.HasPrefix(name, "SLURM") && slurmVariable.MatchString(name) && !inherited && !v.assigned[name]
-}
-
 // settings notes the arguments of env.
 func (c *checker) settings(at place, settings []string) {
 	for _, setting := range settings {
 		name, value, _ := strings.Cut(setting, "=")
 		c.set(name)
-		if name == gpuVariable && !strings.Contains(value, unknown) {
-			c.changesGPUs(at)
-		}
+		c.facts[name] = fact{value, at.branch}
+		c.setGPUs(at, name, value)
 	}
 }
 
 // assign follows an assignment. An exported variable is used by each program that starts after it.
 func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
+	if at.certainty == never {
+		return
+	}
+	at.acceptsEmpty = at.acceptsEmpty || exported
 	var sources []gap
-	if a.Name != nil && !exported && !s.exportsAll && !s.exported[a.Name.Value] && os.Getenv(a.Name.Value) == "" {
+	if a.Name != nil && !exported && !s.exportsAll && !s.exported[a.Name.Value] && s.getenv(a.Name.Value) == "" {
 		at.assigning = &sources // only a later use shows whether they matter
 	}
 	if a.Array != nil {
@@ -132,14 +139,20 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 		s.readGaps(at, s.sources[name])
 	}
 	if !a.Naked {
-		s.assignGPUs(at, a)
-		value := s.valueOf(a)
+		value, certain := s.valueOf(a), s.certain(at, a.Value)
+		if !at.isForOwnProgram {
+			s.setGPUs(at, name, certain)
+		}
+		if a.Append || a.Array != nil || a.Index != nil {
+			certain = unknown
+		}
 		if a.Append { // the value keeps any gap that it has
 			s.assigned[name] = true
 		} else {
 			s.replace(at, name)
 		}
 		s.values[name], s.sources[name] = value, sources
+		s.facts[name] = fact{certain, at.branch}
 	}
 	if len(gaps) > 0 {
 		gaps[0].at = gaps[0].at.atMost(at.certainty)
@@ -162,23 +175,28 @@ func (s *shell) word(at place, w *syntax.Word, r role) {
 	}
 }
 
-// use refuses the job if a command would get a path with a gap.
+// use refuses the job if a command would get a path with a gap, or nothing in place of an argument.
 func (s *shell) use(at place, g gap, r role) {
 	at = at.atMost(g.at.certainty) // the variable may have got the gap under a condition
-	isPath := r >= asPath || (r == asAnything && g.inPath)
+	isPath := r >= asPath || (r >= asAnything && g.inPath)
 	mayRemove := r == asRemovedPath && at.certainty == sometimes
-	if isPath && (at.certainty == always || mayRemove) {
+	lacksArgument := r == asArgument && g.isWhole && !at.isReport
+	switch {
+	case isPath && (at.certainty == always || mayRemove):
 		s.refuseGap(g)
+	case lacksArgument && at.certainty == always:
+		s.refuse(g.name, "%s uses $%s for an argument, but that variable of another scheduler is not set here, so the program would get nothing in its place.\n"+
+			"Instead, %s", g.at, g.name, s.equivalent(g.name))
 	}
 }
 
 func (c *checker) refuseGap(g gap) {
-	c.refuse(g.name, "%s uses $%s for a path, but that variable of Slurm is not set here, so the job would work in the wrong place.\n"+
+	c.refuse(g.name, "%s uses $%s for a path, but that variable of another scheduler is not set here, so the job would work in the wrong place.\n"+
 		"Instead, %s", g.at, g.name, c.equivalent(g.name))
 }
 
-func (c *checker) finishSlurm() {
-	if c.hasSlurmTests {
+func (c *checker) finishGaps() {
+	if c.hasSchedulerTests {
 		return
 	}
 	for _, a := range c.paths {
@@ -196,6 +214,7 @@ func (s *shell) gaps(at place, w *syntax.Word) []gap {
 		offsets []int
 		text    string
 	)
+	others := 0 // the parts that may expand to something
 	for _, part := range flatten(w.Parts) {
 		switch part := part.(type) {
 		case *syntax.Lit:
@@ -206,13 +225,18 @@ func (s *shell) gaps(at place, w *syntax.Word) []gap {
 			at.line = part.Pos().Line()
 			if g, ok := s.expansion(at, part); ok {
 				found, offsets = append(found, g), append(offsets, len(text))
+			} else {
+				others++
 			}
 		default:
+			others++
 			s.children(at, part)
 		}
 	}
 	for i, offset := range offsets {
 		found[i].inPath = found[i].inPath || isPathAt(text, offset)
+		isValue := offset == len(text) && (text == "" || strings.HasSuffix(text, "=") || (len(text) == 2 && text[0] == '-'))
+		found[i].isWhole = found[i].isWhole && isValue && others == 0
 	}
 	return found
 }
@@ -239,13 +263,15 @@ func isPathAt(text string, offset int) bool {
 	return strings.Contains(field, "/") && !strings.Contains(field, "://")
 }
 
-// expansion warns of an unset variable of Slurm, and returns the gap that an expansion leaves.
+// expansion warns of an unset variable of a scheduler, and returns the gap that an expansion leaves.
 func (s *shell) expansion(at place, p *syntax.ParamExp) (g gap, ok bool) {
 	name := nameOf(p)
 	g, ok = s.derived[name]
 	if s.isUnset(name) {
-		g, ok = gap{name: name, at: at}, true
+		g, ok = gap{name: name, at: at, isWhole: true}, true
 	}
+	s.readsGPUs = s.readsGPUs || (isGPUVariable(name) && at.usage != printed)
+	s.checksStatus = s.checksStatus || name == "?" || name == "PIPESTATUS"
 	if p.Index != nil {
 		s.children(at, p.Index)
 	}
@@ -286,75 +312,25 @@ func mentions(w *syntax.Word, prefix string) bool {
 	return false
 }
 
-// testsForSlurm reports whether a condition may be meant to find out if the script runs under Slurm. A path with a
-// variable of Slurm is no such test.
-func (s *shell) testsForSlurm(condition syntax.Node) (found bool) {
+// testsForScheduler reports whether a condition may be meant to find out if the script runs under a scheduler. A path
+// with a variable of a scheduler is no such test.
+func (s *shell) testsForScheduler(condition syntax.Node) (found bool) {
 	syntax.Walk(condition, func(node syntax.Node) bool {
 		switch node := node.(type) {
 		case *syntax.Word:
 			text := s.literal(node.Parts)
 			return !strings.Contains(text, "/") || !strings.Contains(text, unknown)
 		case *syntax.Lit:
-			if node.Value == IndexVariable && s.report.NeedsIndex {
+			if slices.Contains(s.report.IndexNames, node.Value) {
 				break
 			}
 			g, isDerived := s.derived[node.Value]
-			found = found || (isDerived && !g.inPath) || slurmWord.MatchString(node.Value)
+			found = found || (isDerived && !g.inPath) || s.isUnset(node.Value) || schedulerWord.MatchString(node.Value)
 		case *syntax.SglQuoted:
-			found = found || slurmWord.MatchString(node.Value)
+			found = found || schedulerWord.MatchString(node.Value)
 		}
 		return true
 	})
-	s.hasSlurmTests = s.hasSlurmTests || found
+	s.hasSchedulerTests = s.hasSchedulerTests || found
 	return found
-}
-
-// equivalent returns the advice for a variable of Slurm.
-func (c *checker) equivalent(name string) string {
-	is := func(suffixes ...string) bool { return slices.Contains(suffixes, strings.TrimPrefix(name, "SLURM_")) }
-	switch {
-	case is("JOB_ID", "JOBID"):
-		return "use $TREENODE_JOB_ID"
-	case is("ARRAY_JOB_ID"):
-		return "use $TREENODE_JOB_ID, which differs for each job of a sweep"
-	case is("ARRAY_TASK_ID") && c.job.TaskVariable != "":
-		return "use $" + c.job.TaskVariable
-	case is("ARRAY_TASK_ID"):
-		return "submit with --each i=1..N, and use $TREENODE_EACH_I"
-	case is("RESTART_COUNT"):
-		return "use $((TREENODE_PART - 1)), and submit with --requeue N"
-	case is("SUBMIT_DIR"):
-		return "use $PWD, because a job starts in the directory of its submission"
-	case is("TMPDIR"):
-		return "make a directory with \"mktemp -d\""
-	case is("NODELIST", "JOB_NODELIST", "SLURMD_NODENAME"):
-		return "use $(hostname)"
-	case is("NNODES", "JOB_NUM_NODES", "NTASKS", "NPROCS", "NTASKS_PER_NODE"):
-		return "use 1, because a job is one task on one machine"
-	case is("PROCID", "LOCALID", "NODEID"):
-		return "use 0, because a job is one task on one machine"
-	case is("JOB_GPUS", "STEP_GPUS"):
-		return "use $" + gpuVariable
-	}
-	const advice = "set it before \"treenode submit\""
-	var flag string
-	switch {
-	case strings.Contains(name, "CPUS"):
-		flag = "--cpus"
-	case strings.Contains(name, "_MEM_"):
-		flag = "--mem"
-	case strings.Contains(name, "GPUS"):
-		flag = "--gpus"
-	case is("JOB_NAME"):
-		flag = "--name"
-	default:
-		return advice + ", because treenode has no equivalent"
-	}
-	return "write the value that you give to " + flag + ", or " + advice
-}
-
-func (c *checker) srun(at place) {
-	if at.certainty != guarded {
-		c.warn("srun", "%s uses srun, which would start its program through Slurm, outside this job; run the program without srun", at)
-	}
 }

@@ -1,0 +1,101 @@
+package runcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/enforce"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file refuses a job for what package jobscript has found in its scripts.
+
+const noChecksFlag = "no-script-checks"
+
+// addNoChecksFlag adds the flag that overrides all checks of scripts. No variable sets it, because jobs would inherit that.
+func addNoChecksFlag(cmd *cobra.Command, value *bool) {
+	cmd.Flags().BoolVar(value, noChecksFlag, false, "start the job although its script seems to select other jobs' GPUs, or would not run as meant")
+	cmdutil.IgnoreEnvironment(cmd, noChecksFlag)
+}
+
+// refuseScript returns the usage error for a refusal, which may be nil. With --no-script-checks, it only warns.
+func refuseScript(cmd *cobra.Command, refusal error) error {
+	if refusal == nil {
+		return nil
+	}
+	if overrides, _ := cmd.Flags().GetBool(noChecksFlag); !overrides { // each command that checks scripts has the flag
+		return cmdutil.Usagef("%w.\nIf the job is right as it is, add --%s", refusal, noChecksFlag)
+	}
+	prefix := "warning: "
+	for line := range strings.SplitSeq(refusal.Error(), "\n") {
+		render.Linef(cmd.ErrOrStderr(), "treenode: %s%s", prefix, treeview.Printable(line))
+		prefix = ""
+	}
+	return nil
+}
+
+// lacksGPUs reports whether the flags describe a new claim without GPUs. A command of --anywhere keeps its caller's GPUs.
+func (o *claimFlags) lacksGPUs() bool {
+	request, err := o.request()
+	hasGPU := func(g wire.Group) bool { return devicelock.HasGPU(g.Resources) }
+	return err == nil && o.existing == "" && !o.anywhere && request.Question.Query == "" && !slices.ContainsFunc(request.Question.Groups, hasGPU)
+}
+
+// checkSelections refuses a job whose script could use the GPU of another job. args are the job's command.
+func checkSelections(ctx context.Context, s *session.Session, flags *claimFlags, q wire.Question, args []string, selections []jobscript.Selection) error {
+	if command, _ := submit.ContainerOf(q, args); command != nil || len(selections) == 0 { // checkDaemon reports an error
+		return nil
+	}
+	if overrides, _ := s.Cmd.Flags().GetBool(noChecksFlag); overrides {
+		return nil
+	}
+	own, err := devicelock.Dir(flags.dir).Host()
+	if err != nil {
+		return err
+	}
+	placement, err := placementOf(ctx, s, flags, q, own)
+	if err != nil {
+		return s.ExplainError(err)
+	}
+	if _, err := enforce.Status(ctx, flags.dir); err == nil && !flags.anywhere { // otherwise the job is not confined
+		placement.Confining = own
+	}
+	refusal, err := placement.CheckSelections(ctx, s.Client, selections)
+	if err != nil {
+		return fmt.Errorf("%s.\nThe machine's other GPUs are not known: %w", selections[0].Reason, s.ExplainError(err))
+	}
+	return refuseScript(s.Cmd, refusal)
+}
+
+// placementOf returns where a job may run. A job of "treenode run" stays on this machine, which is own if its agent runs.
+func placementOf(ctx context.Context, s *session.Session, flags *claimFlags, q wire.Question, own string) (p submit.Placement, err error) {
+	switch isHere := s.Cmd.Name() == "run"; {
+	case isHere && own != "":
+		p = submit.Placement{Machines: []string{own}, GPUs: submit.GPUCount(q)}
+	case isHere && flags.anywhere: // the cluster does not know this machine's GPUs
+	case isHere && flags.query.Below != "":
+		p = submit.Placement{Machines: []string{flags.query.Below}, GPUs: submit.GPUCount(q)}
+	default:
+		p, err = submit.PlacementOf(ctx, s.Client, q)
+	}
+	if err != nil || flags.existing == "" {
+		return p, err
+	}
+	details, err := s.DescribeClaim(ctx, flags.existing, "")
+	for _, a := range details.Hold.Allocations {
+		p.GPUs += a.Resources[gpu.Class]
+	}
+	return p, err
+}

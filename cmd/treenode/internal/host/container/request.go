@@ -1,0 +1,63 @@
+package container
+
+import (
+	"path/filepath"
+	"strings"
+)
+
+// This file finds the GPUs that a "docker run" asks for, if treenode cannot rewrite it.
+
+// GPURequest is what gives a container GPUs.
+type GPURequest struct {
+	// Option is the option with its value, or "" if the container gets no GPUs of this machine.
+	Option string
+	// Limit is the value that the container gets for CUDA_VISIBLE_DEVICES or ROCR_VISIBLE_DEVICES, if any.
+	Limit string
+	IsAMD bool
+}
+
+// GPURequestOf reads a command line of docker, nvidia-docker or podman. It finds no request if the container inherits the
+// caller's selection of GPUs, gets an empty one, or only lists the GPUs.
+func GPURequestOf(args []string) (r GPURequest) {
+	globals, rest := parseOptions(args[1:])
+	if len(rest) > 0 && rest[0] == "container" {
+		rest = rest[1:]
+	}
+	isRemote := (&Command{options: globals}).last("-H", "--host", "-c", "--context").value != ""
+	if isRemote || len(rest) == 0 || rest[0] != "run" {
+		return GPURequest{}
+	}
+	options, operands := parseOptions(rest[1:])
+	variables, usesRuntime := map[string]string{}, filepath.Base(args[0]) == "nvidia-docker"
+	for _, o := range options {
+		switch isDevice := o.name == "--device"; {
+		case o.name == "-e" || o.name == "--env":
+			name, value, _ := strings.Cut(o.value, "=")
+			variables[name] = value
+		case o.name == "--runtime":
+			usesRuntime = o.value == "nvidia"
+		case isDevice && strings.HasPrefix(o.value, "/dev/dri"):
+			r.IsAMD = true
+			r.Option = o.name + " " + o.value
+		case o.name == "--gpus", isDevice && isOneGPU(o.value):
+			r = GPURequest{Option: o.name + " " + o.value}
+		}
+	}
+	if chosen, isSet := variables[nvidiaVisible]; usesRuntime && r.Option == "" {
+		switch {
+		case !isSet: // the images for CUDA ask for all GPUs
+			r.Option = "--runtime nvidia"
+		case chosen != "" && chosen != "none" && chosen != "void":
+			r.Option = "--env " + nvidiaVisible + "=" + chosen
+		}
+	}
+	limit, isLimited := variables[cudaVisible]
+	if r.IsAMD {
+		limit, isLimited = variables[rocrVisible]
+	}
+	if (isLimited && (limit == "" || limit == "-1")) || (len(operands) > 1 && operands[1] == "nvidia-smi") {
+		return GPURequest{}
+	}
+	r.Limit = limit
+	return r
+}

@@ -1,0 +1,295 @@
+package jobscript
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
+)
+
+// This file finds the values that are certain before a script runs, and decides the conditions that compare only such
+// values. A statement that this job cannot reach is then no reason to refuse it.
+
+// ownGPUs stands for the job's own list of GPUs, which is not empty.
+const ownGPUs = "\x01"
+
+// lateVariable matches the parameters that get their values from the running shell, or at the job's start.
+var lateVariable = lazyregexp.New(`^(\W|0|_|(BASH|ZSH_|TREENODE_|SSH_|XDG_|OPT).*|(OLD)?PWD|E?UID|PPID|S?RANDOM|SECONDS|LINENO|HOST(NAME|TYPE)?|(OS|MACH)TYPE|REPLY|SHLVL|IFS|PS\d|PIPESTATUS|FUNCNAME|EPOCH.*|DISPLAY)$`)
+
+// A fact is the latest value of a variable. It holds within the branch that has assigned it.
+type fact struct{ value, branch string }
+
+// A verdict is the result of a condition, as far as it is known before the script runs.
+type verdict int
+
+const (
+	undecided verdict = iota
+	holds
+	fails
+)
+
+func verdictOf(result bool) verdict {
+	if result {
+		return holds
+	}
+	return fails
+}
+
+func (v verdict) not() verdict {
+	if v == undecided {
+		return undecided
+	}
+	return verdictOf(v == fails)
+}
+
+func (v verdict) and(other verdict) verdict {
+	if v == holds || other == fails {
+		return other
+	}
+	return v
+}
+
+func (v verdict) or(other verdict) verdict { return v.not().and(other.not()).not() }
+
+// enter returns the place of the statements that run only if a condition holds. tested are the nodes of that condition.
+func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
+	isGuard := slices.ContainsFunc(tested, s.testsForScheduler)
+	switch {
+	case v == holds:
+		return at
+	case v == fails:
+		return at.atMost(never)
+	case isGuard:
+		at = at.atMost(guarded)
+	}
+	at.isDoubtful = at.isDoubtful || isGuard || slices.ContainsFunc(tested, mentionsGPUs)
+	return s.newBranch(at.atMost(sometimes))
+}
+
+// newBranch returns a place whose assignments are no facts for the statements outside it.
+func (c *checker) newBranch(at place) place {
+	c.branches++
+	at.branch += strconv.Itoa(c.branches) + "/"
+	return at
+}
+
+// certain returns the value of a word, in which unknown replaces each part that may differ from one run to the next.
+func (s *shell) certain(at place, w *syntax.Word) string {
+	if w == nil {
+		return ""
+	}
+	var text strings.Builder
+	for i, part := range flatten(w.Parts) {
+		if p, ok := part.(*syntax.ParamExp); ok {
+			text.WriteString(s.certainExpansion(at, p))
+		} else if lit, ok := part.(*syntax.Lit); ok && (i > 0 || part != w.Parts[0]) {
+			text.WriteString(lit.Value) // a "~" is not expanded here
+		} else {
+			text.WriteString(s.literal([]syntax.WordPart{part}))
+		}
+	}
+	if text.Len() > maxValueBytes {
+		return unknown
+	}
+	return text.String()
+}
+
+func (s *shell) certainExpansion(at place, p *syntax.ParamExp) string {
+	isComputed := p.Excl || p.Length || p.Index != nil
+	if isComputed || p.Slice != nil || p.Repl != nil {
+		return unknown
+	}
+	value, isSet := s.certainVariable(at, nameOf(p))
+	if p.Exp == nil {
+		return value
+	}
+	if strings.Contains(value, unknown) {
+		return unknown
+	}
+	operator, needsValue := strings.CutPrefix(p.Exp.Op.String(), ":")
+	counts := value != "" || (isSet && !needsValue)
+	switch {
+	case operator != "-" && operator != "=" && operator != "+":
+		return unknown
+	case counts == (operator == "+"):
+		return s.certain(at, p.Exp.Word)
+	}
+	return value
+}
+
+func (s *shell) certainVariable(at place, name string) (value string, isSet bool) {
+	if n, err := strconv.Atoi(name); err == nil && n > 0 {
+		switch {
+		case at.inFunction || strings.Contains(strings.Join(s.args[:min(n, len(s.args))], ""), unknown):
+			return unknown, true
+		case n > len(s.args):
+			return "", false
+		}
+		return s.args[n-1], true
+	}
+	if f, ok := s.facts[name]; ok {
+		if !strings.HasPrefix(at.branch, f.branch) {
+			return unknown, true
+		}
+		return f.value, true
+	}
+	switch value, isSet = s.lookupEnv(name); {
+	case slices.Contains(selectors, name) && s.job.LacksGPUs:
+		return "", true
+	case slices.Contains(selectors, name):
+		return ownGPUs, true
+	case s.isUnset(name):
+		return "", false
+	case name == "" || isGPUVariable(name) || lateVariable.MatchString(name) || (!isSet && s.hasUnknownCode):
+		return unknown, true
+	}
+	return value, isSet
+}
+
+// decide returns the result of a list of statements. It decides nothing in a loop, whose later rounds have other values.
+func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
+	if at.inLoop || len(condition) != 1 {
+		return undecided
+	}
+	switch cmd := condition[0].Cmd.(type) {
+	case *syntax.BinaryCmd:
+		switch cmd.Op {
+		case syntax.AndStmt:
+			v = s.decide(at, cmd.X).and(s.decide(at, cmd.Y))
+		case syntax.OrStmt:
+			v = s.decide(at, cmd.X).or(s.decide(at, cmd.Y))
+		default:
+		}
+	case *syntax.TestClause:
+		v = s.decideExpression(at, cmd.X)
+	case *syntax.CallExpr:
+		v = s.decideCall(at, cmd.Args)
+	}
+	if condition[0].Negated {
+		return v.not()
+	}
+	return v
+}
+
+// decideExpression decides the inside of "[[ ]]".
+func (s *shell) decideExpression(at place, expression syntax.TestExpr) verdict {
+	text := func(operand syntax.TestExpr) string {
+		if w, ok := operand.(*syntax.Word); ok {
+			return s.certain(at, w)
+		}
+		return unknown
+	}
+	switch e := expression.(type) {
+	case *syntax.Word:
+		return decideTest(text(e))
+	case *syntax.ParenTest:
+		return s.decideExpression(at, e.X)
+	case *syntax.UnaryTest:
+		if e.Op == syntax.TsNot {
+			return s.decideExpression(at, e.X).not()
+		}
+		return decideTest(e.Op.String(), text(e.X))
+	case *syntax.BinaryTest:
+		switch e.Op {
+		case syntax.AndTest:
+			return s.decideExpression(at, e.X).and(s.decideExpression(at, e.Y))
+		case syntax.OrTest:
+			return s.decideExpression(at, e.X).or(s.decideExpression(at, e.Y))
+		default:
+			return decideTest(text(e.X), e.Op.String(), text(e.Y))
+		}
+	}
+	return undecided
+}
+
+func (s *shell) decideCall(at place, words []*syntax.Word) verdict {
+	var args []string
+	for _, w := range words {
+		text := s.certain(at, w)
+		if _, isUnquoted := w.Parts[0].(*syntax.ParamExp); isUnquoted {
+			args = append(args, strings.Fields(text)...)
+		} else {
+			args = append(args, text)
+		}
+	}
+	switch {
+	case len(args) == 0:
+	case args[0] == "true" || args[0] == "false":
+		return verdictOf(args[0] == "true")
+	case args[0] == "test":
+		return decideTest(args[1:]...)
+	case args[0] == "[" && args[len(args)-1] == "]":
+		return decideTest(args[1 : len(args)-1]...)
+	}
+	return undecided
+}
+
+// decideTest decides the comparisons of strings that the command "test" has.
+func decideTest(args ...string) verdict {
+	switch {
+	case strings.Contains(strings.Join(args, ""), unknown):
+	case len(args) <= 1:
+		return verdictOf(len(args) == 1 && args[0] != "")
+	case args[0] == "!":
+		return decideTest(args[1:]...).not()
+	case len(args) == 2 && (args[0] == "-n" || args[0] == "-z"):
+		return verdictOf((args[1] == "") == (args[0] == "-z"))
+	case len(args) == 3 && (args[1] == "=" || args[1] == "=="):
+		return matches(args[0], args[2])
+	case len(args) == 3 && args[1] == "!=":
+		return matches(args[0], args[2]).not()
+	}
+	return undecided
+}
+
+// matches decides whether a value matches a pattern without wildcards.
+func matches(value, pattern string) verdict {
+	both := value + pattern
+	comparesGPUs := strings.Contains(both, ownGPUs) && value != "" && pattern != ""
+	if comparesGPUs || strings.ContainsAny(both, unknown+`\*?[`) {
+		return undecided
+	}
+	return verdictOf(value == pattern)
+}
+
+// conditional follows the branches of an "if".
+func (s *shell) conditional(at place, clause *syntax.IfClause) {
+	for ; clause != nil && len(clause.Cond) > 0; clause = clause.Else {
+		condition := at
+		condition.isChecked = true
+		s.statements(condition, clause.Cond)
+		v, tested := s.decide(at, clause.Cond...), make([]syntax.Node, len(clause.Cond))
+		for i, stmt := range clause.Cond {
+			tested[i] = stmt
+		}
+		then := s.enter(at, v, tested...)
+		at = s.enter(at, v.not(), tested...)
+		s.statements(then, clause.Then)
+	}
+	if clause != nil {
+		s.statements(at, clause.Then)
+	}
+}
+
+// cases follows the branches of a "case".
+func (s *shell) cases(at place, clause *syntax.CaseClause) {
+	subject := at
+	subject.acceptsEmpty = true
+	s.word(subject, clause.Word, asText)
+	value, isOpen := s.certain(at, clause.Word), holds // isOpen holds while no earlier branch is taken
+	for _, item := range clause.Items {
+		v, tested := fails, []syntax.Node{clause.Word}
+		for _, pattern := range item.Patterns {
+			tested = append(tested, pattern)
+			v = v.or(verdictOf(pattern.Lit() == "*")).or(matches(value, s.certain(at, pattern)))
+		}
+		if at.inLoop || slices.ContainsFunc(clause.Items, func(item *syntax.CaseItem) bool { return item.Op != syntax.Break }) {
+			v = undecided
+		}
+		s.statements(s.enter(at, isOpen.and(v), tested...), item.Stmts)
+		isOpen = isOpen.and(v.not())
+	}
+}

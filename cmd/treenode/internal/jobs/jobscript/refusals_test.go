@@ -1,0 +1,124 @@
+package jobscript
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// expandGPUs writes out the name of the variable that selects GPUs.
+func expandGPUs(script string) string { return strings.ReplaceAll(script, "CVD", gpuVariable) }
+
+func TestShellScriptThatSelectsGPUs(t *testing.T) {
+	inHome(t, map[string]string{"env.sh": expandGPUs("export CVD=1\n"), "on.sh": expandGPUs("CVD=$1 train\n")})
+	for want, scripts := range map[string][]string{
+		"selects: changes": {
+			"export CVD=0", "CVD=0,1 train", "env CVD=1 train", "unset CVD", "env -u CVD train", `export "CVD=0"`, "export ROCR_VISIBLE_DEVICES=0", ". ./env.sh",
+			"g=2; CVD=$g train", "CVD=$GIVEN train", "CVD=${GPU:-0} train", "bash on.sh 1", "for g in 0 1; do CVD=$g train & done; wait", "CVD=$(pick) train",
+			"echo $CVD; CVD=$(pick) train", "n=$(count $CVD); g=0; CVD=$g train", "f() { CVD=$1 train; }; f 0", "if [ ! -e model ]; then CVD=0 train; fi",
+			`if [ -n "$GIVEN" ]; then export CVD=$GIVEN; fi`, `[ -n "$SLURM_JOB_ID" ] || export CVD=0`, `case $GIVEN in 1) a;; 3) CVD=0 b;; esac`,
+		},
+		"selects: starts a container": {
+			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
+			"docker run --runtime=nvidia x", "nvidia-docker run x", "docker run --gpus all -e CVD=0 x", "docker run --device /dev/kfd --device /dev/dri x",
+			`o="--gpus all"; docker run $o x`,
+		},
+		"warning: changes": {
+			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
+			`if [ "$CVD" = 7 ]; then export CVD=0; fi`,
+		},
+		"": {
+			"# export CVD=0", "CVD= train", "CVD=-1 train", "export CVD=$GPU", "g=-1; CVD=$g train", "bash on.sh -1", "echo CVD=0", "unused() { CVD=0 a; }", "exit; CVD=0 a",
+			"export CVD=${CVD:-0}", `if [ -z "$CVD" ]; then export CVD=0; fi`, `[[ -n ${CVD+x} ]] || CVD=0`, "own=$CVD; CVD=$own train", "bash on.sh $CVD",
+			`IFS=, read -ra gpus <<<"$CVD"; for i in 0 1; do CVD=${gpus[i]} train & done; wait`, "for g in ${CVD//,/ }; do CVD=$g train; done",
+			`if [ "$DEBUG" = 1 ]; then export CVD=0; fi`, `[ -n "$1" ] && export CVD=0`, `case $1 in local) CVD=0;; *) ;; esac`, "export HIP_VISIBLE_DEVICES=0",
+			`if [ -n "$GIVEN" ]; then a; else CVD=0 a; fi`, "CVD=0 treenode run --gpus 1 -- train", "env CVD=0 treenode run --gpus 1 -- train",
+			"docker run x train --gpus 1", `docker run --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" x`, "docker run --gpus all -e CVD x", "docker run --gpus all -e CVD=$CVD x",
+			"docker run --gpus all x treenode run -- train", "docker run --gpus all x nvidia-smi", "docker -H ssh://other run --gpus all x",
+			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x",
+		},
+	} {
+		for _, script := range scripts {
+			expect(t, Job{Args: []string{"bash"}, Script: []byte(expandGPUs(script)), Env: []string{"GIVEN=3", gpuVariable + "=5"}}, want)
+		}
+	}
+}
+
+func TestDefaultGPUMattersOnlyInAJobWithoutGPUs(t *testing.T) {
+	for script, want := range map[string]string{
+		"export CVD=${CVD:-0}": "selects: changes", `[ -z "$CVD" ] && CVD=0`: "selects: changes", "export CVD=${CVD-0}": "", "export CVD=$CVD": "",
+	} {
+		expect(t, Job{Args: []string{"bash"}, Script: []byte(expandGPUs(script)), LacksGPUs: true}, want)
+	}
+}
+
+func TestStartupFileThatReturnsEarlyIsNotRefused(t *testing.T) {
+	inHome(t, map[string]string{".profile": ". ~/.bashrc\n", ".bashrc": expandGPUs("case $- in *i*) ;; *) return;; esac\nexport CVD=0\n")})
+	expect(t, Job{Args: []string{"bash", "-lc", "true"}}, "warning: .bashrc changes")
+	expect(t, Job{Args: []string{"bash", "-ic", "true"}}, "selects: .bashrc changes")
+}
+
+func TestPythonScriptThatSelectsGPUs(t *testing.T) {
+	for want, scripts := range map[string][]string{
+		"selects: changes": {
+			`os.environ["CVD"] = "0, 1" # mine`, "if __name__ == '__main__':\n    os.environ['CVD'] = args.gpu", "def main():\n  if a:\n    b()\n  os.environ['CVD']='1'",
+		},
+		"warning: changes": {
+			"if args.gpu:\n    os.environ['CVD'] = args.gpu", "def worker(n):\n    os.environ['CVD'] = str(n)", "'''Run:\nos.environ['CVD'] = '0'\n'''",
+			"own = os.environ['CVD'].split(',')\nos.environ['CVD'] = own[rank]", `os.system("CVD=0 a")`,
+		},
+		"": {`os.environ["CVD"] = ""`, `os.environ["CVD"] = "-1"`, `os.environ.setdefault("CVD", "0")`},
+	} {
+		for _, script := range scripts {
+			expect(t, Job{Args: []string{"python3"}, Script: []byte(expandGPUs(script))}, want)
+		}
+	}
+}
+
+func TestVariablesOfAllSchedulers(t *testing.T) {
+	for want, scripts := range map[string][]string{
+		"refused: use $PWD": {"cd $PBS_O_WORKDIR", "cd ${SGE_O_WORKDIR}/run", "cd $LS_SUBCWD"},
+		"refused: for a path": {
+			"mkdir $PBS_JOBID", "rm -r a/$LSB_JOBID", "#$ -cwd\nrm -r a/$JOB_ID", "#PBS -l ncpus=1\ncd $TMPDIR", "#SBATCH -n 1\ncp a $TMPDIR/b",
+		},
+		"refused: for an argument": {
+			"train --workers $SLURM_CPUS_PER_TASK", `train --threads="$NSLOTS"`, "n=$PBS_NP; mpirun -np $n train", "make -j$LSB_DJOB_NUMPROC",
+		},
+		"warning: not set here": {
+			"export OMP_NUM_THREADS=$NSLOTS", "env OMP_NUM_THREADS=$NSLOTS train", "train --name run-$PBS_JOBID", "scontrol show job $SLURM_JOB_ID", "cat $PBS_NODEFILE",
+			`echo "nodes: $(count $PBS_NODEFILE) $(wc -l <$PBS_NODEFILE)"`, "f() { train ${1:-1}; }; f $NSLOTS", `[ -n "$PBS_O_WORKDIR" ] && cd $PBS_O_WORKDIR`,
+			"if [ -e big ]; then train $NSLOTS; fi",
+		},
+		"warning: #PBS lines":  {"#PBS -N a\ncd ${TMPDIR:-/tmp}", "#PBS -N a\n. $CONF/env; cd $TMPDIR"},
+		"warning: #BSUB lines": {"#BSUB -n 4"},
+		"warning: #$ lines":    {"#$ -cwd\nJOB_ID=1; rm a/$JOB_ID"},
+		"": {
+			"cd ${PBS_O_WORKDIR:-.}", "rm -r a/$JOB_ID $TMPDIR/b", "cd $SGE_ROOT/$LSB_RELEASE/$PBS_SCRIPTS", "train ${NSLOTS:-1}", "echo $PBS_JOBID", "#$HOME\n#PBS is gone",
+			"if command -v qsub; then cd $PBS_O_WORKDIR; fi", "cd $PBS_O_HOME",
+		},
+	} {
+		for _, script := range scripts {
+			expect(t, Job{Args: []string{"bash"}, Script: []byte(script), Env: []string{"PBS_O_HOME=/home"}}, want)
+		}
+	}
+}
+
+func TestPathsFromWhichAScriptRunsCode(t *testing.T) {
+	inHome(t, nil)
+	for want, scripts := range map[bool][]string{
+		true:  {"cd ~/p", "d=$HOME/p; cd $d || exit", "[ -d ~/p ] && cd ~/p", "python -u ~/p", "nice bash ~/p", ". ~/p", "~/p a"},
+		false: {"python a.py ~/p", "cp a ~/p", "cd ~/p/$(name)", `[ -n "$1" ] && cd ~/p`, "if a; then d=.; else d=~/p; fi; cd $d"},
+	} {
+		for _, script := range scripts {
+			if got := Check(scriptJob(script)).Paths; slices.Contains(got, Path{"line 1 of the script", home("p"), true}) != want {
+				t.Errorf("%s: got %v, want ~/p as a path of code: %v", script, got, want)
+			}
+		}
+	}
+}
+
+func TestJobIsCheckedInItsOwnDirectory(t *testing.T) {
+	inHome(t, map[string]string{"job.sh": "cd $PBS_O_WORKDIR\n"})
+	t.Chdir(t.TempDir())
+	expect(t, Job{Args: []string{"sh", "job.sh"}, Dir: home("")}, "refused: line 1 of job.sh")
+}
