@@ -44,9 +44,14 @@ func (f *Fleet) RequireResults(ctx context.Context, results Results) {
 // inherits reports whether the job runs in a successor's own copy.
 func (f *Fleet) inherits() bool { return f.Job.Copy != nil && f.Job.Copy.Suffix != "" }
 
-// resultsError returns an error once it is clear that no machine has all the results. The job waits for a machine that
-// could not be asked only if one of the earlier jobs ran there.
+// resultsError returns an error once it is clear that no machine has all the results, or that they conflict or don't fit.
+// The job waits for a machine that could not be asked only if one of the earlier jobs ran there.
 func (f *Fleet) resultsError() error {
+	if f.inherits() {
+		if err := f.refusalError(); err != nil {
+			return err
+		}
+	}
 	if len(f.results.Marks) == 0 || f.attempt.Load() != nil { // a machine may lack only the attempt's mark
 		return nil
 	}

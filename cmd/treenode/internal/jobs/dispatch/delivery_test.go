@@ -126,3 +126,51 @@ func TestMachineNeedsTheResultsOfEveryPredecessor(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessorFailsIfResultsDoNotFitAndItsRetryTriesAgain(t *testing.T) {
+	t.Setenv("PATH", "") // without git, the project is the directory
+	for _, machine := range []string{"gpu-1", "gpu-2"} {
+		inLab(t, func(t *testing.T, l *lab) {
+			p := l.fakeRemote()
+			p.remote.Copies, p.remote.Inherits = true, true
+			writeFile(t, l.home+"/project/code", "", 0o600)
+			snapshot, err := projectcopy.Scan(t.Context(), l.home+"/project")
+			if err != nil {
+				t.Fatal(err)
+			}
+			var archive bytes.Buffer
+			if err := snapshot.WriteArchive(&archive); err != nil {
+				t.Fatal(err)
+			}
+			writeFile(t, l.home+"/archive", archive.String(), 0o600)
+			snapshot.Copy.Suffix = "-a"
+			earlier := string(snapshot.Copy.Project) + "@earlier/"
+			for _, name := range []string{".treenode-copy/manifest", ".treenode-copy/marks/a", "huge"} {
+				writeFile(t, earlier+name, "", 0o600)
+			}
+			if err := os.Truncate(earlier+"huge", 15<<40); err != nil { // the file is sparse
+				t.Fatal(err)
+			}
+			claim := client.ClaimDetails{Machines: map[string]string{"card": machine}}
+			claim.Hold.Allocations = []wire.ChosenAllocation{{Provider: "card"}}
+			submit := func() error {
+				time.Sleep(time.Millisecond)
+				f := l.newJob("project")
+				f.Job.Copy, f.Archive, f.Submitted = snapshot.Copy, l.home+"/archive", time.Now()
+				f.results.Marks = []projectcopy.Mark{{Project: snapshot.Copy.Project, Job: "a"}}
+				l.onBothMachines(f)
+				f.Deliver(t.Context(), claim)
+				_, err := f.Avoided()
+				return err
+			}
+			if err := submit(); err == nil || !strings.Contains(err.Error(), earlier+"huge") {
+				t.Errorf("%s: got %v, want an error that names the file", machine, err)
+			}
+			writeFile(t, earlier+"huge", "small", 0o600)
+			err = submit()
+			if got, _ := os.ReadFile(snapshot.Copy.Path() + "/huge"); err != nil || string(got) != "small" {
+				t.Errorf("%s: got the file %q and the error %v for the retry, want the smaller file", machine, got, err)
+			}
+		})
+	}
+}

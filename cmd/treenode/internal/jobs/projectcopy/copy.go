@@ -34,6 +34,9 @@ const (
 	sumsFile      = stateDir + "/sums"
 	conflictsFile = stateDir + "/conflicts"
 	changesPrefix = stateDir + "/changed-"
+	startedPrefix = stateDir + "/started-"
+	inheritedList = stateDir + "/inherited"
+	sharedDir     = stateDir + "/shared"
 	importsDir    = stateDir + "/imports"
 	marksDir      = stateDir + "/marks"
 )

@@ -69,7 +69,7 @@ func TestCopiesOfOtherUsersAreLeftAlone(t *testing.T) {
 	if found, err := s.Copy.Exists(); found || err == nil {
 		t.Errorf("got found = %t and the error %v, want false and an error", found, err)
 	}
-	if missing, err := MissingMarks([]Mark{{[]byte(project), "a"}}); missing != "a" || err != nil {
+	if missing, err := MissingMarks([]Mark{{Project: []byte(project), Job: "a"}}); missing != "a" || err != nil {
 		t.Errorf("got the missing marks %q and the error %v, want \"a\"", missing, err)
 	}
 	s.Copy.removeAbandoned()
@@ -96,7 +96,7 @@ func TestStartOfAJobRemovesNoResults(t *testing.T) {
 			t.Errorf("got no %s, want it to stay", path)
 		}
 	}
-	if missing, err := MissingMarks([]Mark{{[]byte(project), "a"}}); missing != "a" || err != nil {
+	if missing, err := MissingMarks([]Mark{{Project: []byte(project), Job: "a"}}); missing != "a" || err != nil {
 		t.Errorf("with a mark in a copy of another project: got the missing marks %q and the error %v, want \"a\"", missing, err)
 	}
 }

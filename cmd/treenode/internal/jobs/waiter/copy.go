@@ -116,13 +116,17 @@ func (j *waitingJob) findResults(ctx context.Context, c *client.Client) (results
 		}
 		query.Jobs = nil
 		for _, id := range list.Unknown { // the cluster forgets old records
-			j.addResult(&results, &wire.Job{ID: id})
+			j.addResult(&results, &wire.Job{ID: id}, projectcopy.Run{})
 		}
 		for i := range list.Jobs {
 			switch earlier := &list.Jobs[i]; {
 			case seen[earlier.ID]:
 			case earlier.State == wire.JobDone:
-				j.addResult(&results, earlier)
+				run, err := runOf(ctx, c, query.JobSelection, earlier)
+				if err != nil {
+					return results, err
+				}
+				j.addResult(&results, earlier, run)
 			case earlier.RetriedAs != "":
 				query.Jobs = append(query.Jobs, earlier.RetriedAs)
 			}
@@ -133,10 +137,30 @@ func (j *waitingJob) findResults(ctx context.Context, c *client.Client) (results
 	return results, nil
 }
 
+// runOf describes a job that is done. It looks up the earlier attempts of a retry among the owner's jobs.
+func runOf(ctx context.Context, c *client.Client, owner wire.JobSelection, done *wire.Job) (projectcopy.Run, error) {
+	if done.EndedAt == nil {
+		return projectcopy.Run{}, nil
+	}
+	first := done
+	for seen := map[string]bool{}; first.RetryOf != "" && !seen[first.ID]; {
+		seen[first.ID] = true
+		owner.Jobs = []string{first.RetryOf}
+		list, err := c.Jobs(ctx, wire.JobQuery{JobSelection: owner})
+		if err != nil {
+			return projectcopy.Run{}, err
+		}
+		if len(list.Jobs) > 0 { // the cluster forgets old records
+			first = &list.Jobs[0]
+		}
+	}
+	return projectcopy.Run{Name: done.Name, Submitted: first.SubmittedAt.UnixMilli(), Ended: done.EndedAt.UnixMilli(), IsRetry: done.RetryOf != ""}, nil
+}
+
 // addResult adds the mark of an earlier job that ran in a copy. If that job's order is missing, the path of its log
 // identifies the project.
-func (j *waitingJob) addResult(results *dispatch.Results, earlier *wire.Job) {
-	mark := projectcopy.Mark{Job: earlier.ID}
+func (j *waitingJob) addResult(results *dispatch.Results, earlier *wire.Job, run projectcopy.Run) {
+	mark := projectcopy.Mark{Job: earlier.ID, Run: run}
 	switch o := j.server.dir.find(earlier.ID); {
 	case o != nil && o.Job.Copy != nil:
 		mark.Project = o.Job.Copy.Project

@@ -58,6 +58,7 @@ func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) 
 	inSite(t, func(s *site) {
 		s.addEnded(1, "", wire.JobDone)
 		s.addEnded(2, "", wire.JobFailed)
+		time.Sleep(time.Second)
 		s.addEnded(3, idOf(2), wire.JobFailed)
 		s.addEnded(4, idOf(3), wire.JobDone)
 		s.addEnded(5, "", wire.JobFailed)
@@ -73,6 +74,16 @@ func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) 
 		got, err := j.findResults(s.t.Context(), s.machine)
 		if want := []string{idOf(1), idOf(4), idOf(6)}; err != nil || !slices.Equal(got.Machines, want) || len(got.Marks) != len(want) {
 			s.t.Errorf("got the results %+v and the error %v, want one mark and the machine of each of %q", got, err, want)
+		}
+		first, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{idOf(2)}}})
+		s.must(err)
+		for _, mark := range got.Marks {
+			if want := mark.Job != idOf(1); mark.Run.IsRetry != want {
+				s.t.Errorf("job %s is a retry: got %t, want %t", mark.Job, mark.Run.IsRetry, want)
+			}
+			if want := first.Jobs[0].SubmittedAt.UnixMilli(); mark.Job == idOf(4) && mark.Run.Submitted != want {
+				s.t.Errorf("got the submission at %d for the second retry, want that of its first attempt, %d", mark.Run.Submitted, want)
+			}
 		}
 	})
 }
@@ -139,7 +150,7 @@ func TestPredecessorWithoutAnOrderIsKnownByItsLog(t *testing.T) {
 		{User: "ann", Log: project.LogDir() + "/log", Machine: "box"},
 	} {
 		earlier.ID = idOf(n)
-		j.addResult(&got, &earlier)
+		j.addResult(&got, &earlier, projectcopy.Run{})
 	}
 	want := []projectcopy.Mark{{Project: project.Project, Job: idOf(0)}, {Project: project.Project, Job: idOf(3)}}
 	if !reflect.DeepEqual(got.Marks, want) || !slices.Equal(got.Machines, []string{"box"}) {

@@ -1,0 +1,157 @@
+package projectcopy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file finds the results that a successor's copy would lose. The package's comment has the rule.
+
+// RefusedError says why a successor cannot have the results of its predecessors. Only the user can change that.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
+// conflict is a predecessor's result that the successor would not get.
+type conflict struct {
+	name string
+	// lost is the copy in which the result was written. kept has the version that takes its place, or is nil if a later job
+	// has overwritten the result.
+	lost, kept *source
+}
+
+// conflictError returns a RefusedError if there are conflicts.
+func (h *heir) conflictError() error {
+	if len(h.conflicts) == 0 {
+		return nil
+	}
+	first := h.conflicts[0]
+	text := fmt.Sprintf("a later job has overwritten %s, a result of a job before this one. "+
+		"To use the new version, name that job in --after too. To do without the file, remove it, and retry this job", first.lost.inCopy(first.name))
+	if first.kept != nil {
+		text = fmt.Sprintf("the results of the jobs before this one conflict: %s differs from %s. "+
+			"Rename or remove one of them, and retry this job", first.lost.inCopy(first.name), first.kept.inCopy(first.name))
+	}
+	var others []string
+	for _, c := range h.conflicts[1:] {
+		others = append(others, c.name)
+	}
+	if len(others) > 0 {
+		text += ". These conflict too: " + list(slices.Compact(others))
+	}
+	return RefusedError(text)
+}
+
+// history tells which jobs may have written a file, from the times at which they ran.
+type history struct {
+	// runs has the predecessors, by their IDs.
+	runs map[string]Run
+	// periods caches the results of periodsIn.
+	periods map[*source][]period
+}
+
+// period is when a job has run in a copy. A time that is unknown is zero.
+type period struct {
+	job            string
+	started, ended time.Time
+}
+
+func newHistory(predecessors []Mark) *history {
+	h := &history{runs: map[string]Run{}, periods: map[*source][]period{}}
+	for _, mark := range predecessors {
+		h.runs[mark.Job] = mark.Run
+	}
+	return h
+}
+
+func (h *history) periodsIn(s *source) []period {
+	if h.periods[s] == nil {
+		marks, _ := os.ReadDir(s.inCopy(marksDir)) // without the marks, no writer is known
+		for _, mark := range marks {
+			id := mark.Name()
+			h.periods[s] = append(h.periods[s], period{id, modified(s.inCopy(startedPrefix + id)), s.endOf(id)})
+		}
+	}
+	return h.periods[s]
+}
+
+// runningAt returns the predecessors that ran in a copy at a time. It also reports whether another job may have run there.
+func (h *history) runningAt(s *source, at time.Time) (predecessors []Run, hasOthers bool) {
+	for _, p := range h.periodsIn(s) {
+		switch run := h.runs[p.job]; {
+		case at.Before(p.started), !p.ended.IsZero() && at.After(p.ended):
+		case run == Run{}, p.started.IsZero():
+			hasOthers = true
+		default:
+			predecessors = append(predecessors, run)
+		}
+	}
+	return predecessors, hasOthers
+}
+
+// isLost reports whether a predecessor's result would be lost if the newer version of an entry replaced the older one.
+func (h *history) isLost(name string, older, newer *source) bool {
+	at := older.written(name)
+	if base, ok := newer.inherited()[name]; (ok && !base.Before(at)) || !isResult(older, name) {
+		return false // the newer version may be derived from the older
+	}
+	losers, hasOthers := h.runningAt(older, at)
+	if creators, mayBeOthers := h.runningAt(older, created(older.inCopy(name))); hasOthers && len(creators) > 0 && !mayBeOthers {
+		losers, hasOthers = creators, false
+	}
+	winners, _ := h.runningAt(newer, newer.written(name))
+	if len(losers) == 0 || len(winners) == 0 {
+		return false
+	}
+	if slices.ContainsFunc(winners, func(r Run) bool { return r.IsRetry }) && isRenumbered(name, older) {
+		return !sameBytes(older.original(name), newer.original(name))
+	}
+	isRepeated := slices.ContainsFunc(losers, func(loser Run) bool { return slices.ContainsFunc(winners, loser.isRepeatedBy) })
+	return !hasOthers && !isRepeated && !isLogName(name) && !sameBytes(older.original(name), newer.original(name))
+}
+
+// isOverwritten reports whether a late file was created by a predecessor.
+func (h *history) isOverwritten(name string, s *source) bool {
+	creators, hasOthers := h.runningAt(s, created(s.inCopy(name)))
+	return len(creators) > 0 && !hasOthers && !isLogName(name) && isResult(s, name)
+}
+
+// isRepeatedBy reports whether another job is a later run of the same work, whose results are meant to replace those of r.
+func (r Run) isRepeatedBy(other Run) bool {
+	return r.Name != "" && r.Name == other.Name && other.Submitted >= r.Ended
+}
+
+// isResult reports whether an entry is neither a link nor part of a cache.
+func isResult(s *source, name string) bool {
+	info, err := os.Lstat(s.original(name))
+	return err == nil && info.Mode().Type() != os.ModeSymlink && !isIncidental(s.inCopy(name)) &&
+		!slices.ContainsFunc(strings.Split(name, "/"), cacheName.MatchString)
+}
+
+// isLogName reports whether a name is that of a log, which every job of a program may overwrite.
+func isLogName(name string) bool { return filepath.Ext(name) == ".log" }
+
+// sameBytes is sameContent, but reads nothing if the sizes differ.
+func sameBytes(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && infoA.Size() == infoB.Size() && sameContent(a, b)
+}
+
+// secondDirs maps the first directory that Lightning or YOLO numbers by itself to the second.
+var secondDirs = map[string]string{"version_0": "version_1", "exp": "exp2", "train": "train2"}
+
+// isRenumbered reports whether an entry is in the first of a series of numbered directories, of which the copy has more.
+// A retry in a new copy begins that series again, whichever number its failed attempt had.
+func isRenumbered(name string, s *source) bool {
+	for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
+		if second, ok := secondDirs[filepath.Base(dir)]; ok && isDir(s.inCopy(filepath.Join(filepath.Dir(dir), second))) {
+			return true
+		}
+	}
+	return false
+}
