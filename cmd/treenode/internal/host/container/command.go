@@ -12,11 +12,15 @@ import (
 
 // This file reads the arguments of "docker run".
 
-// switches are the options of docker and of "docker run" that take no value, as of Docker 28. All others take one.
+// switches are the options of docker and of "docker run" that take no value, as of Docker 28 and Podman 5. All others take one.
 var switches = []string{
 	"-D", "--debug", "--tls", "--tlsverify",
 	"-d", "--detach", "--disable-content-trust", "--help", "--init", "-i", "--interactive", "--no-healthcheck", "--oom-kill-disable",
 	"--privileged", "-P", "--publish-all", "-q", "--quiet", "--read-only", "--rm", "--sig-proxy", "-t", "--tty", "--use-api-socket",
+	// Only Podman has these.
+	"--noout", "-r", "--remote", "--syslog", "--transient-store",
+	"--env-host", "--http-proxy", "--no-hostname", "--no-hosts", "--passwd", "--read-only-tmpfs", "--replace", "--rmi", "--rootfs",
+	"--tls-verify", "--unsetenv-all",
 }
 
 // option is one option of a command line. A switch that is given without a value has the value "true".
@@ -78,7 +82,7 @@ type Command struct {
 	operands []string
 	// gpuFields are the fields of --gpus that do not select GPUs, such as capabilities.
 	gpuFields []string
-	// usesCDI is set if the command asks for its GPUs through the Container Device Interface.
+	// usesCDI is set if the container gets its GPUs through the Container Device Interface.
 	usesCDI bool
 }
 
@@ -157,7 +161,7 @@ func (c *Command) CheckBackground(hasParts bool) error {
 
 // Name returns the container's name or "", and whether the name stays in use after the container has ended.
 func (c *Command) Name() (name string, stays bool) {
-	return c.last("--name").value, !c.last("--rm").isOn()
+	return c.last("--name").value, !c.last("--rm").isOn() && !c.last("--replace").isOn()
 }
 
 // last returns the last option that has one of the names, or the zero value.

@@ -21,6 +21,7 @@ func TestCommandGetsTheGPUsOfItsJob(t *testing.T) {
 		{nvidia, "docker run -e CUDA_VISIBLE_DEVICES --env=NVIDIA_VISIBLE_DEVICES=all img", "docker run " + added + "img"},
 		{nvidia, `docker run --gpus all,"capabilities=compute,video" img`, `docker run --gpus "device=GPU-a,GPU-b","capabilities=compute,video" ` + variables + label + "img"},
 		{nvidia, "docker run --device nvidia.com/gpu=all img", "docker run --device nvidia.com/gpu=GPU-a --device nvidia.com/gpu=GPU-b " + variables + label + "img"},
+		{nvidia, "docker --remote run --replace --env-host img", "docker --remote run --replace --env-host " + added + "img"},
 		{nvidia, "docker run --privileged img", "docker run --privileged " + strings.Replace(added, "0,1", "GPU-a,GPU-b", 1) + "img"},
 		{
 			nvidia, "docker run --privileged --device nvidia.com/gpu=all img",

@@ -24,12 +24,14 @@ type docker struct {
 	// args are the program's path and its global options.
 	args []string
 	env  []string
+	// onStderr, if not nil, is called with the standard error so far, whenever that grows.
+	onStderr func(text []byte)
 }
 
 // call runs a subcommand. If the subcommand fails, the error has the last line of its standard error.
 func (d docker) call(ctx context.Context, stdout io.Writer, args ...string) error {
 	cmd := exec.CommandContext(ctx, d.args[0], slices.Concat(d.args[1:], args)...) //nolint:gosec // the user's own command
-	var stderr output
+	stderr := output{onWrite: d.onStderr}
 	cmd.Stdout, cmd.Stderr = stdout, &stderr
 	cmd.Env, cmd.WaitDelay = d.env, exitDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C must not reach this call of docker
@@ -50,13 +52,13 @@ func (d docker) call(ctx context.Context, stdout io.Writer, args ...string) erro
 type output struct {
 	text []byte
 	// onWrite, if not nil, is called after each write.
-	onWrite func()
+	onWrite func(text []byte)
 }
 
 func (o *output) Write(p []byte) (int, error) {
 	o.text = append(o.text, p[:min(len(p), maxOutputBytes-len(o.text))]...)
 	if o.onWrite != nil {
-		o.onWrite()
+		o.onWrite(o.text)
 	}
 	return len(p), nil
 }

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
@@ -103,9 +105,18 @@ func (d docker) checkPull(ctx context.Context, name string) error {
 	if !strings.Contains(path.Base(name), ":") {
 		name += ":latest" // otherwise docker prints the default tag before it asks the registry
 	}
-	progress := output{onWrite: cancel}
-	err := d.call(ctx, &progress, "pull", name)
-	if len(progress.text) > 0 {
+	var isConfirmed atomic.Bool
+	confirm := func([]byte) {
+		isConfirmed.Store(true)
+		cancel()
+	}
+	d.onStderr = func(text []byte) {
+		if bytes.Contains(text, []byte("Copying blob")) { // Podman reports its progress there, and begins before it asks the registry
+			confirm(text)
+		}
+	}
+	err := d.call(ctx, &output{onWrite: confirm}, "pull", name)
+	if isConfirmed.Load() {
 		return nil
 	}
 	return err

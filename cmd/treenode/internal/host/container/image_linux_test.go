@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
-// imageScript has the image "local" on the daemon that DOCKER_HOST names, and can pull "remote".
+// imageScript has the image "local" on the daemon that DOCKER_HOST names, and can pull "remote" and "podmans".
 const imageScript = `#!/bin/sh
 case "$DOCKER_HOST $DOCKER_CONTEXT $*" in
 "mine  image inspect local") echo '[{"Id": "a", "Created": "2020-01-01T00:00:00Z", "RootFS": {"Layers": ["x"]}}]' ;;
 "mine  pull remote:latest") echo pulling; exit 1 ;;
+"mine  pull podmans:latest") echo Trying to pull >&2; echo Copying blob >&2; exit 1 ;;
 *) echo warning >&2; echo no such image >&2; exit 1 ;;
 esac
 `
@@ -30,6 +31,7 @@ func TestImageIsCheckedOnTheJobsDaemon(t *testing.T) {
 		{args: "-v ./docker:/a -v ./x:/b -v ./y:/c local", hasVersion: true, warning: "it lacks D/x, the source of a volume; it lacks D/y, the source of a volume"},
 		{args: "--pull=always local"},
 		{args: "remote"},
+		{args: "podmans"},
 		{args: "--pull=never remote", fail: "no such image"},
 		{args: "unknown", fail: "no such image"},
 	} {

@@ -56,6 +56,8 @@ func (j Job) Run(c process.Command, control process.Control, run func(process.Co
 		return process.Result{}, &process.StartError{Code: process.CodeFailed, Name: c.Args[0], Err: err}
 	}
 	defer dismiss()
+	// Podman 4 ignores --gpus, and Podman 5 cannot read a selection of devices there.
+	command.usesCDI = command.usesCDI || containers.isPodman()
 	c.Args = command.argsFor(c.Env)
 	j.Show(command.redacted().argsFor(c.Env))
 	result, err := run(c, control)

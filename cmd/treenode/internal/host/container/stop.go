@@ -1,8 +1,10 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +18,8 @@ const (
 	// maxOutage is how long a job keeps its GPUs while the daemon does not respond. The job must still report its end
 	// within the 90 seconds that systemd allows at a shutdown.
 	maxOutage = time.Minute
+	// killTimeout is how long a container may outlast SIGKILL before the user is told.
+	killTimeout = 10 * time.Second
 )
 
 // deadline is the time of SIGKILL. It is safe for concurrent use.
@@ -54,13 +58,24 @@ func (g *group) call(args ...string) (string, error) {
 	return string(out.text), err
 }
 
+// isPodman reports whether the docker command is Podman. Podman prints the name by which it was called, in lower case, where
+// Docker prints "Docker".
+func (g *group) isPodman() bool {
+	out, _ := g.call("--version") // the job's own call meets the same error
+	return strings.HasPrefix(out, "podman version ") || strings.HasPrefix(out, "docker version ")
+}
+
+// endedStates are the states of a container without processes. Only Podman has "stopped".
+var endedStates = []string{"exited", "dead", "stopped"}
+
 // unfinished returns the state of each container that has not ended, by its ID.
 func (g *group) unfinished() (map[string]string, error) {
 	out, err := g.call("ps", "--all", "--filter", "label="+g.label, "--format", "{{.ID}} {{.State}}")
 	states := map[string]string{}
 	for line := range strings.Lines(out) {
-		if id, state, ok := strings.Cut(strings.TrimSpace(line), " "); ok && state != "exited" && state != "dead" {
-			states[id] = state
+		// Podman 4.3 describes the state, as in "Exited (0) 2 seconds ago".
+		if words := strings.Fields(strings.ToLower(line)); len(words) > 1 && !slices.Contains(endedStates, words[1]) {
+			states[words[0]] = words[1]
 		}
 	}
 	return states, err
@@ -69,7 +84,8 @@ func (g *group) unfinished() (map[string]string, error) {
 // stop sends SIGTERM to the containers, and SIGKILL from the deadline on. It returns when all have ended, or after
 // maxOutage without a response. It removes no container that has run, because such a container may hold the job's results.
 func (g *group) stop(kill *deadline) {
-	sent := map[string]string{}
+	sent, reported := map[string]string{}, map[string]bool{}
+	var killing time.Time // when SIGKILL became due
 	for responded := time.Now(); ; time.Sleep(pollInterval) {
 		states, err := g.unfinished()
 		switch {
@@ -84,19 +100,33 @@ func (g *group) stop(kill *deadline) {
 		responded = time.Now()
 		signal := "SIGTERM"
 		if kill.hasPassed() {
-			signal = "SIGKILL"
+			signal, killing = "SIGKILL", cmp.Or(killing, responded)
 		}
 		// A call fails if its container has just ended. After any other failure, the next round repeats the call.
 		for id, state := range states {
+			var err error
 			switch {
-			case state == "created": // the daemon may be about to start the container
-				_, _ = g.call("rm", "--force", id)
+			case state == "created", state == "initialized": // the daemon may be about to start the container
+				_, err = g.call("rm", "--force", id)
 			case state != "removing" && sent[id] != signal:
-				if _, err := g.call("kill", "--signal", signal, id); err == nil {
+				if _, err = g.call("kill", "--signal", signal, id); err == nil {
 					sent[id] = signal
 					g.report("sent " + signal + " to the job's container " + id)
 				}
 			}
+			if !killing.IsZero() && time.Since(killing) >= killTimeout && !reported[id] {
+				reported[id] = true
+				g.report(describeSurvivor(id, state, err))
+			}
 		}
 	}
+}
+
+// describeSurvivor returns the warning for a container that SIGKILL has not ended. err is from the last attempt, and may be nil.
+func describeSurvivor(id, state string, err error) string {
+	detail := "its state is " + state
+	if err != nil {
+		detail += "; " + err.Error()
+	}
+	return fmt.Sprintf("warning: SIGKILL has not ended the job's container (%s). The job keeps its GPUs until the container is gone: docker rm --force %s", detail, id)
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // dockerScript keeps the state of each container of the claim c in a file, and logs the calls that change containers.
-// The container "slow" ignores SIGTERM, and the first signal for "unlucky" fails.
+// The container "slow" ignores SIGTERM, and the first signal for "unlucky" fails. All signals for "immortal" fail.
 const dockerScript = `#!/bin/sh
 cd "${0%/*}"
 [ "$1" != --host ] || shift 2
@@ -26,6 +26,7 @@ case $* in
 "ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
 *unlucky) [ -e failed ] || { : >failed; exit 1; }; echo exited >unlucky.state ;;
 *"SIGTERM slow") ;;
+*immortal) echo permission denied >&2; exit 1 ;;
 "kill --signal "*) echo exited >$4.state ;;
 "rm --force "*) echo dead >$3.state ;;
 *) exit 1 ;;
@@ -104,6 +105,21 @@ func TestJobKeepsItsGPUsWhileDockerIsDown(t *testing.T) {
 		}
 		if _, err := containers.watch(process.Control{}); err == nil {
 			t.Error("got no error before the start of a container, want one")
+		}
+	})
+}
+
+func TestContainerThatOutlastsSIGKILLIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, began := fakeDocker(t, map[string]string{"immortal": "running"}), time.Now()
+		var reports []string
+		containers := group{docker: docker{args: []string{dir + "/docker"}}, label: "treenode.claim=c", report: func(text string) {
+			reports = append(reports, text)
+			noError(t, os.WriteFile(dir+"/immortal.state", []byte("dead\n"), 0o600))
+		}}
+		containers.stop(new(deadline))
+		if len(reports) != 1 || !strings.Contains(reports[0], "permission denied") || time.Since(began) != killTimeout+pollInterval {
+			t.Errorf("got the reports %q in %v, want one with docker's error after %v", reports, time.Since(began), killTimeout)
 		}
 	})
 }
