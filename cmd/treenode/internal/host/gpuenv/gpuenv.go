@@ -228,6 +228,7 @@ func Environ(env []string, gpus []GPU, naming Naming) ([]string, error) {
 	default:
 		add(cudaVisible)
 		add(rocrVisible)
+		add(hipVisible) // Ray refuses to start if only the other is set
 		add(nvidiaVisible, "void")
 	}
 	cleared := []string{cudaVisible, nvidiaVisible, rocrVisible, hipVisible, openCLVisible}

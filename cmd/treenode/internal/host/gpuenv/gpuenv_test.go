@@ -65,8 +65,8 @@ func TestEnvironWithoutDriver(t *testing.T) {
 		naming  Naming
 		want    string
 	}{
-		{list{cpu}, Auto, "A=1 CUDA= ROCR= NVIDIA=void"},
-		{list{module}, Auto, "A=1 CUDA= ROCR= NVIDIA=void HABANA_VISIBLE_MODULES=3"},
+		{list{cpu}, Auto, "A=1 CUDA= ROCR= HIP= NVIDIA=void"},
+		{list{module}, Auto, "A=1 CUDA= ROCR= HIP= NVIDIA=void HABANA_VISIBLE_MODULES=3"},
 		{list{claimed("gpu:GPU-a", "0"), cpu, claimed("gpu:GPU-b", "1")}, Auto, "A=1 CUDA=GPU-a,GPU-b NVIDIA=GPU-a,GPU-b"},
 		{list{claimed("gpu:GPU-a", "3")}, Indices, "A=1 CUDA=3 CUDA_DEVICE_ORDER=PCI_BUS_ID NVIDIA=GPU-a"},
 		{list{claimed("gpu:MIG-a", "0:1", gpu.TraitMIG)}, Indices, "card cannot be selected by device index"},
@@ -328,7 +328,7 @@ func TestIndicesOnlyIfAllAreCertain(t *testing.T) {
 		{"CUDA_MPS_PIPE_DIRECTORY=/mps", []GPU{certain}, "CUDA_MPS_PIPE_DIRECTORY=/mps CUDA=GPU-a NVIDIA=GPU-a"},
 		{"", []GPU{certain, doubtful}, "CUDA=GPU-a,GPU-b NVIDIA=GPU-a,GPU-b"},
 		{"", []GPU{doubtful, certain}, "CUDA=GPU-b,GPU-a NVIDIA=GPU-b,GPU-a"},
-		{"HABANA_VISIBLE_DEVICES=all", []GPU{{vendor: gaudi, index: "3"}, {vendor: gaudi, index: "5"}}, "CUDA= ROCR= NVIDIA=void HABANA_VISIBLE_MODULES=3,5"},
+		{"HABANA_VISIBLE_DEVICES=all", []GPU{{vendor: gaudi, index: "3"}, {vendor: gaudi, index: "5"}}, "CUDA= ROCR= HIP= NVIDIA=void HABANA_VISIBLE_MODULES=3,5"},
 		{"", []GPU{certain, {vendor: nvidia, Unusable: "it requires a reset"}}, ""},
 	} {
 		env, err := Environ(strings.Fields(tt.inherited), tt.gpus, Auto)
