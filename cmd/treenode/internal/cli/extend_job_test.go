@@ -85,14 +85,34 @@ func TestExtendWithPlusAddsTime(t *testing.T) {
 	succeed(t, n, "claim", "extend", "nb", "--for", "+3h")
 	wantLeft("after the extension", 27*time.Hour)
 
-	_, errs, _ := run(t, "", "claim", "extend", "nb", "--for", "3h", "--endpoint", n.URL)
+	hasInOrder(t, fails(t, n, cmdutil.ExitRejected, "claim", "extend", "nb", "--for", "3h"), "--for +3h", "--shorten")
+	wantLeft("after the refusal", 27*time.Hour)
+	succeed(t, n, "claim", "extend", "nb", "--for", "28h")
+	succeed(t, n, "claim", "extend", "nb", "--for", "28h")
+	wantLeft("after a later end", 28*time.Hour)
+
+	_, errs, _ := run(t, "", "claim", "extend", "nb", "--for", "3h", "--shorten", "--endpoint", n.URL)
 	wantLeft("after the shortening", 3*time.Hour)
 	_, undo, found := strings.Cut(errs, "To undo that: treenode ")
 	if !found || !strings.Contains(errs, "this shortens the claim") {
 		t.Fatalf("got %q, want a warning with a command", errs)
 	}
 	run(t, "", strings.Fields(undo)...)
-	wantLeft("after "+undo, 27*time.Hour)
+	wantLeft("after "+undo, 28*time.Hour)
+}
+
+func TestJobWithoutEndGetsOneOnlyWithShorten(t *testing.T) {
+	n := furnished(t)
+	leaseFor(t, n, 0)
+	before := n.Node.View().Tree.Revision()
+	hasInOrder(t, fails(t, n, cmdutil.ExitRejected, "claim", "extend", uuidB, "--for", "3h"), "has no end", "--shorten")
+	if after := n.Node.View().Tree.Revision(); after != before {
+		t.Errorf("got revision %d after the refusal, want %d", after, before)
+	}
+	if _, errs, code := run(t, "", "claim", "extend", uuidB, "--for", "3h", "--shorten", "--endpoint", n.URL); code != cmdutil.ExitOK {
+		t.Fatalf("got exit code %d and %q with --shorten, want 0", code, errs)
+	}
+	hasInOrder(t, succeed(t, n, "claim", "show", uuidB), "in 3h")
 }
 
 func TestExtendWithPlusRefusesJobWithoutEnd(t *testing.T) {

@@ -26,7 +26,7 @@ func TestClaimExpiry(t *testing.T) {
 			t.Errorf("%s lacks %q:\n%s", name, want, list)
 		}
 	}
-	if _, errs, code := run(t, "", "claim", "extend", "eva-notebook", "--for", "90m", "--endpoint", n.URL); code != 0 || !strings.Contains(errs, "shortens") {
+	if _, errs, code := run(t, "", "claim", "extend", "eva-notebook", "--for", "90m", "--shorten", "--endpoint", n.URL); code != 0 || !strings.Contains(errs, "shortens") {
 		t.Errorf("a shortening: got exit code %d and %q, want 0 and a warning", code, errs)
 	}
 	if out := ok("claim show eva-notebook"); !strings.Contains(out, "in 1h30m") {

@@ -290,7 +290,7 @@ func TestRunWarnsOfTokenExpiry(t *testing.T) {
 // shorten lets a claim end in a second, which must cause a warning.
 func (b *gpuBox) shorten(claim string) {
 	b.t.Helper()
-	_, stderr, code := run(b.t, "", "claim", "extend", claim, "--for", "1s", "--endpoint", b.store.URL)
+	_, stderr, code := run(b.t, "", "claim", "extend", claim, "--for", "1s", "--shorten", "--endpoint", b.store.URL)
 	if code != cmdutil.ExitOK || !strings.Contains(stderr, "this shortens the") {
 		b.t.Fatalf("claim extend %s: got exit code %d and %q, want 0 and a warning", claim, code, stderr)
 	}

@@ -37,15 +37,17 @@ const (
 
 func claimExtend() *cobra.Command {
 	var end time.Duration
+	var shorten bool
 	cmd := &cobra.Command{
 		Use:   "extend CONSUMER --for 2h",
 		Short: "Change when a claim expires",
-		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now, so it can " +
-			"also shorten the claim. For a running job, this sets when it is stopped, even if it had no end. Any other claim made without an " +
+		Long: "Change when a claim expires. --for +3h adds three hours. Without the plus, the duration counts from now. " +
+			"For a running job, this sets when it is stopped.\n\n" +
+			"An earlier end needs --shorten, and so does an end for a job that has none. Any other claim made without an " +
 			"expiry cannot be given one, because its holder relies on that.\n\n" +
 			"One claim changes at a time. If more of your jobs have the name, as in a sweep, the command says how to change those.\n\n" +
 			"Any extension withdraws a notice for idle GPUs, and starts the idle time anew. A claim with a notice needs no --for.",
-		Example: "  treenode claim extend eva-notebook --for +3h\n  treenode claim extend eva-notebook --for 2h",
+		Example: "  treenode claim extend eva-notebook --for +3h\n  treenode claim extend eva-notebook --for 10m --shorten",
 		Args:    cobra.ExactArgs(1),
 		RunE: session.Run(func(ctx context.Context, s *session.Session, args []string) error {
 			seconds, err := forFlagSeconds(s.Cmd, end)
@@ -55,27 +57,39 @@ func claimExtend() *cobra.Command {
 			if seconds == 0 {
 				return withdrawIdleNotice(ctx, s, args[0])
 			}
-			return extendNamed(ctx, s, args[0], seconds, cmdutil.HasPlus(s.Cmd, "for"))
+			return extendNamed(ctx, s, args[0], newEnd{seconds: seconds, add: cmdutil.HasPlus(s.Cmd, "for"), mayShorten: shorten})
 		}),
 	}
 	addForFlag(cmd, &end, "none; required without a notice")
+	cmd.Flags().BoolVar(&shorten, "shorten", false, "allow an earlier end, or an end for a job that has none")
 	return session.AddMutationFlags(cmd)
+}
+
+// newEnd is the end that the user asks for.
+type newEnd struct {
+	// seconds count from now or, with add, from the claim's present end.
+	seconds    int64
+	add        bool
+	mayShorten bool
 }
 
 // extendNamed extends the claim that ref names. Many jobs can share a name, but at most one claim has that name, and the
 // claim may belong to another user. So extendNamed also says how to extend the caller's other jobs of that name.
-func extendNamed(ctx context.Context, s *session.Session, ref string, seconds int64, add bool) error {
+func extendNamed(ctx context.Context, s *session.Session, ref string, end newEnd) error {
 	consumer, err := consumerUUID(ctx, s, ref)
 	if err == nil {
-		err = extend(ctx, s, consumer, seconds, add)
+		err = extend(ctx, s, consumer, end)
 	}
 	missed := client.IsRejected(err) && (consumer == "" || client.CodeOf(err) == wire.CodeForbidden)
 	if err != nil && (!missed || s.Format != "table") { // in other formats, standard error has only the error
 		return err
 	}
-	length := exactDuration(time.Duration(seconds) * time.Second)
-	if add {
+	length := exactDuration(time.Duration(end.seconds) * time.Second)
+	if end.add {
 		length = "+" + length
+	}
+	if end.mayShorten {
+		length += " --shorten"
 	}
 	switch others := describeOtherJobs(ctx, s, ref, consumer, length); {
 	case others == "":
@@ -168,9 +182,9 @@ func lookUpHold(ctx context.Context, s *session.Session, ref string) (wire.Hold,
 	return hold, err
 }
 
-// extend sets a claim's end to the given number of seconds from now or, with add, after its present end. It prints whom the
-// extension delays, and which of the claim's jobs do not follow the new end.
-func extend(ctx context.Context, s *session.Session, consumer string, seconds int64, add bool) error {
+// extend sets a claim's end. It prints whom the extension delays, and which of the claim's jobs do not follow the new end.
+func extend(ctx context.Context, s *session.Session, consumer string, end newEnd) error {
+	seconds, add := end.seconds, end.add
 	// A running job keeps its lease. If the read is rejected, the write reports the reason.
 	hold, _, err := s.HoldOf(ctx, consumer, "")
 	if err != nil && (add || !client.IsRejected(err)) {
@@ -196,7 +210,16 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: err}
 	}
 	wasOver := isJob && hold.Until != nil && hold.Until.Before(s.Now())
-	result, err := s.ExtendHold(ctx, consumer, wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds})
+	request := wire.HoldRequest{ForSeconds: seconds, LeaseSeconds: hold.LeaseSeconds}
+	shortens := (ends && length < left-time.Second) || (!ends && isJob)
+	if shortens && !end.mayShorten {
+		// Do not advise --shorten to somebody who may not change the claim.
+		if _, err := s.ExtendHold(client.WithDryRun(client.WithRequestID(ctx, "")), consumer, request); client.CodeOf(err) == wire.CodeForbidden {
+			return err
+		}
+		return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: errWouldShorten(&hold, left, length)}
+	}
+	result, err := s.ExtendHold(ctx, consumer, request)
 	if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Code == wire.CodeInvalid && isJob {
 		rejection.Field, rejection.Message = "", "a running job's time limit can be changed only after all members of the cluster are upgraded"
 	}
@@ -207,7 +230,9 @@ func extend(ctx context.Context, s *session.Session, consumer string, seconds in
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
-	warnOfShortening(s, &hold, length, result.DryRun)
+	if shortens {
+		warnOfShortening(s, &hold, left, length, result.DryRun)
+	}
 	if isJob && !result.DryRun {
 		warnOfOuterJob(ctx, s, consumer)
 	}
@@ -239,7 +264,19 @@ func errNoEndToAddTo(hold *wire.Hold) error {
 	if hold.StopsWith != "" {
 		return fmt.Errorf("the job has no end of its own: it is stopped with job %s, which it runs inside. Extend that one", jobid.Of(hold.StopsWith))
 	}
-	return errors.New("the job has no end, so there is none to add to; --for without the plus would give it one")
+	return errors.New("the job has no end, so there is none to add to; --for without the plus, and with --shorten, would give it one")
+}
+
+// errWouldShorten refuses an earlier end. left is 0 if the claim has no end.
+func errWouldShorten(hold *wire.Hold, left, length time.Duration) error {
+	switch {
+	case left > 0:
+		return fmt.Errorf("nothing is changed: the claim ends in %s, and --for %s counts from now. To add that time, write --for +%[2]s. To end it sooner, add --shorten",
+			render.Duration(left), exactDuration(length))
+	case hold.StopsWith != "":
+		return fmt.Errorf("%w, or add --shorten to give this one an end", errNoEndToAddTo(hold))
+	}
+	return fmt.Errorf("nothing is changed: the job has no end, so it needs no extension. To stop it in %s, add --shorten", render.Duration(length))
 }
 
 // exactDuration formats whole seconds for --for, without rounding.
@@ -250,8 +287,8 @@ func exactDuration(d time.Duration) string {
 	return d.String()
 }
 
-// warnOfShortening warns if the claim now ends sooner, and says how to undo the change. hold is from before the change.
-func warnOfShortening(s *session.Session, hold *wire.Hold, length time.Duration, dryRun bool) {
+// warnOfShortening says that the claim now ends sooner, and how to undo the change. hold and left are from before the change.
+func warnOfShortening(s *session.Session, hold *wire.Hold, left, length time.Duration, dryRun bool) {
 	verb, noun, ref := "shortens", "claim", hold.Consumer
 	if dryRun {
 		verb = "would shorten"
@@ -265,10 +302,9 @@ func warnOfShortening(s *session.Session, hold *wire.Hold, length time.Duration,
 	}
 	undo := func(by string) string { return s.WithConnection("treenode claim extend " + ref + " --for +" + by) }
 	out := s.Cmd.ErrOrStderr()
-	switch left, ends := timeLeft(hold, s.Now()); {
-	case ends && length < left-time.Second:
+	if left > 0 {
 		render.Linef(out, "warning: this %s the %s: it ends in %s instead of in %s. To undo that: %s", verb, noun, render.Duration(length), render.Duration(left), undo(exactDuration(left-length)))
-	case !ends && noun == "job":
+	} else {
 		render.Linef(out, "warning: this %s the job: it had no end, and is stopped in %s. An end can only be put off: %s", verb, render.Duration(length), undo("1y"))
 	}
 }
