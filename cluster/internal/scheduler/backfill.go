@@ -12,6 +12,8 @@ import (
 //
 //   - Backfill: its declared end is no later than the earliest time at which the other could start.
 //   - It is nested in a job, and the other can't start before such a job has ended.
+//
+// A claim without a lease does not end with the job in which it is made, so it needs backfill. See also injob.go.
 
 // A gap describes how reservations keep the claims of one shape from what is free.
 type gap struct {
@@ -133,7 +135,7 @@ func (r *Round) tryReserved(e *Entry) bool {
 // tryGap offers an entry the reserved resources that it may use because of its end.
 func (r *Round) tryGap(e *Entry) bool {
 	g, end := r.gapOf(e), r.endIfStarted(e.claim)
-	nested := g.yieldsTo(e.claim)
+	nested := g.yieldsTo(e.claim) || (r.isBriefInOpenJob(e.claim) && g.isStuck())
 	if end == never || (end > g.until && !nested) {
 		return false
 	}
@@ -141,8 +143,11 @@ func (r *Round) tryGap(e *Entry) bool {
 }
 
 // yieldsTo reports whether a claim may use some of the reservations, however long it lasts.
-func (g gap) yieldsTo(c *Claim) bool {
-	return c.isNested() && slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
+func (g gap) yieldsTo(c *Claim) bool { return c.isNested() && g.isStuck() }
+
+// isStuck reports whether some of the reservations wait for a job that can't end.
+func (g gap) isStuck() bool {
+	return slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
 }
 
 // nextShort drops the entries of a blocked group up to the first that is short enough for backfill.

@@ -730,3 +730,70 @@ func TestClaimSumsItsGroupsAndConsumers(t *testing.T) {
 		t.Errorf("got %v with %d GPUs, want %v", c.Amounts(), c.GPUs(), want)
 	}
 }
+
+func unleased(c *testClaim) { c.choice.Lease = 0 }
+
+func TestClaimWithoutLeasePassesWhatWaitsForItsJobOnlyIfItEndsInTime(t *testing.T) {
+	for _, c := range []struct {
+		outer, claim time.Duration // 0 is no end
+		want         string
+	}{
+		{3 * time.Hour, 2 * time.Hour, "inner"},
+		{3 * time.Hour, 4 * time.Hour, "-inner"},
+		{3 * time.Hour, 0, "-inner"},
+		{time.Minute, time.Hour, "-inner"},
+		{0, time.Hour, "inner"},
+		{0, 2 * time.Hour, "-inner"},
+		{0, 0, "-inner"},
+	} {
+		inBothOrders(t, 1, 4, func(_ *testing.T, f *farm) {
+			f.join("outer", 1, lasts(c.outer))
+			f.join("large", 4)
+			f.want("at first", f.serve(), "outer")
+			f.join("inner", 1, f.inside("outer"), unleased, lasts(c.claim))
+			f.want(fmt.Sprintf("a claim for %v in a job for %v", c.claim, c.outer), f.serve(), c.want)
+			f.join("job", 1, f.inside("outer"))
+			f.want("a nested job without an end", f.serve(), "job")
+		})
+	}
+}
+
+func TestClaimThatHasEndedInTimeCannotBeExtendedBeyondItsJob(t *testing.T) {
+	for _, outer := range []time.Duration{time.Hour, 0} {
+		inBothOrders(t, 1, 4, func(t *testing.T, f *farm) {
+			f.join("outer", 1, lasts(outer))
+			f.join("large", 4)
+			f.serve()
+			f.join("inner", 3, f.inside("outer"), unleased, lasts(time.Minute))
+			f.want("at first", f.serve(), "inner")
+			if f.extend("inner", 72*time.Hour) {
+				t.Errorf("in a job for %v, the extension to three days is allowed, want a rejection", outer)
+			}
+		})
+	}
+}
+
+func TestLongClaimInJobWaitsForAnotherMachine(t *testing.T) {
+	inBothOrders(t, 2, 2, func(_ *testing.T, f *farm) {
+		f.join("outer", 1, below(1), lasts(time.Hour))
+		f.join("other", 2, below(2), lasts(time.Minute))
+		f.join("large", 2, below(1))
+		f.want("at first", f.serve(), "outer other")
+		f.join("inner", 1, f.inside("outer"), unleased, lasts(72*time.Hour))
+		f.want("while the other machine is busy", f.serve(), "")
+		f.release("other")
+		f.want("when it is free", f.serve(), "inner")
+	})
+}
+
+func TestLongClaimInJobLeavesTheShareOfWhatWaitsForThatJob(t *testing.T) {
+	inBothOrders(t, 1, 8, func(_ *testing.T, f *farm) {
+		f.apply(tree.SetLimit{Project: "p", Class: gpu, Amount: 4})
+		f.join("outer", 1, lasts(time.Hour))
+		f.join("large", 4)
+		f.want("at first", f.serve(), "outer")
+		f.join("long", 1, f.inside("outer"), unleased, lasts(72*time.Hour))
+		f.join("short", 1, f.inside("outer"), unleased, lasts(time.Minute))
+		f.want("with the claims", f.serve(), "-long short")
+	})
+}

@@ -94,11 +94,11 @@ type groupKey struct {
 	shape                 Shape
 	project, user, person string
 	nesting               digest
-	submitted             bool
+	submitted, nested     bool
 }
 
 func (c *Claim) groupKey() groupKey {
-	return groupKey{c.shape, c.project, c.user, c.person, c.nesting, c.submitted}
+	return groupKey{c.shape, c.project, c.user, c.person, c.nesting, c.submitted, c.isNested()}
 }
 
 // competes reports whether two claims may want the same resources.
@@ -144,7 +144,12 @@ func (c *Claim) wantsClassOf(p tree.Provider) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return p.HasClass(res.Class) })
 }
 
-func (c *Claim) isNested() bool { return len(c.within) > 0 }
+// isInJob reports whether the claim is made from within a job.
+func (c *Claim) isInJob() bool { return len(c.within) > 0 }
+
+// isNested reports whether the claim is made from within a job, and ends with that job. A claim without a lease outlives
+// the process that has made it.
+func (c *Claim) isNested() bool { return c.isInJob() && c.choice.Lease != 0 }
 
 func (c *Claim) wants(class string) bool {
 	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return res.Class == class })

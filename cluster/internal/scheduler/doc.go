@@ -16,8 +16,8 @@
 //   - A plan is the resources on which a claim will fit once the claims in its way have ended. It has a part for
 //     each class on each machine. A reservation is a plan in force for one round. Its free resources are idle.
 //   - A share is the part of a project's or user's limit that is set aside for an entry.
-//   - A nested claim is made from within a job, its outer job, which can't end while the claim waits. An entry
-//     is stuck if it can't start before such a job has ended.
+//   - An outer job is a job from within which a claim is made. It can't end while the claim waits. An entry is stuck if
+//     it can't start before such a job has ended. The claim is nested if it has a lease, and so ends with that job.
 //   - A window is the latest declared end with which a claim can start now, by backfill.
 //   - A verdict says whether waiting can help a shape at all.
 //
