@@ -59,7 +59,7 @@ func TestNoAuthIgnoresStoredToken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, header := range []string{token, token + ":lab", "ann:" + token, line, `"` + line + `"`} {
+	for _, header := range []string{token, token + ":lab", "ann:" + token, line, `"` + line + `"`, token[:len(token)-1], token + "a"} {
 		r := request("X-Auth-Token", header, "X-Roles", "reader")
 		id, err := NoAuth{Missing: Admin()}.Authenticate(r)
 		if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
@@ -69,11 +69,6 @@ func TestNoAuthIgnoresStoredToken(t *testing.T) {
 		_, want := NoAuth{}.Authenticate(request())
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s, without Missing: got the error %v, want %v", header, got, want)
-		}
-	}
-	for _, name := range []string{usertoken.Prefix + "ann", token[:len(token)-1], token + "a"} {
-		if id, err := (NoAuth{}).Authenticate(request("X-Auth-Token", name)); err != nil || id.User != name {
-			t.Errorf("got the user %q, %v; want %q", id.User, err, name)
 		}
 	}
 }
