@@ -1,6 +1,7 @@
 package login
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/internal/memberfile"
+	"github.com/treenode/treenode/internal/usertoken"
 )
 
 func TestConnectSettings(t *testing.T) {
@@ -45,6 +47,28 @@ func TestConnectSettings(t *testing.T) {
 }
 
 // An administrator who tries a program with a weaker token must not have it act with the stored one.
+func TestConnectSendsTokenOverHTTPOnlyIfAllowed(t *testing.T) {
+	t.Setenv("TREENODE_TOKEN", "secret")
+	for value, want := range map[string]bool{"": false, "false": false, "maybe": false, "true": true} {
+		t.Setenv("TREENODE_TOKEN_OVER_HTTP", value)
+		c, err := Connect([]string{"http://192.0.2.1:8778"}) // sends no request
+		if err == nil {
+			c.Close()
+		}
+		if (err == nil) != want {
+			t.Errorf("TREENODE_TOKEN_OVER_HTTP=%s: got the error %v, want success: %t", value, err, want)
+		}
+	}
+}
+
+func TestConnectHidesTokenInPlaceOfFile(t *testing.T) {
+	token := usertoken.New()
+	t.Setenv("TREENODE_TOKEN_FILE", token)
+	if _, err := Connect([]string{"127.0.0.1:1"}); !errors.Is(err, os.ErrNotExist) || strings.Contains(err.Error(), token) {
+		t.Errorf("got the error %v, want one about a missing file, without the token", err)
+	}
+}
+
 func TestConnectPrefersTokenVariable(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(`{"user":"` + r.Header.Get("X-Auth-Token") + `"}`))

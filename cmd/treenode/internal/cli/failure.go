@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/redact"
+	"github.com/treenode/treenode/internal/secret"
 )
 
 // Kinds of local errors, in addition to those of the API.
@@ -33,11 +34,20 @@ type errorOutput struct {
 	} `json:"error"`
 }
 
-// printError prints err in the command's output format. An error may quote a URL that was given in the wrong place.
+// printError prints err in the command's output format. An error may quote a URL or a secret that was given in the wrong place.
 func printError(out io.Writer, format string, err error) {
+	var text strings.Builder
+	formatError(&text, format, err)
+	fmt.Fprint(out, secret.Redact(text.String()))
+}
+
+func formatError(out io.Writer, format string, err error) {
 	err = &cmdutil.MessageError{Text: redact.Credentials(err.Error()), Err: err}
 	if format != "json" && format != "yaml" {
 		fmt.Fprintln(out, "treenode:", err)
+		if strings.Contains(secret.Redact(err.Error()), secret.Mask) {
+			fmt.Fprintln(out, secret.Mask, "hides what looks like a token or a key. Give the name of its file, or its ID, instead of the secret itself.")
+		}
 		return
 	}
 	var f errorOutput
