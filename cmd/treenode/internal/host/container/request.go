@@ -2,6 +2,7 @@ package container
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -17,8 +18,8 @@ type GPURequest struct {
 }
 
 // GPURequestOf reads a command line of docker, nvidia-docker or podman. It finds no request if the container inherits the
-// caller's selection of GPUs, gets an empty one, or only lists the GPUs.
-func GPURequestOf(args []string) (r GPURequest) {
+// caller's selection of GPUs, gets an empty one, or only lists the GPUs. unknown stands for a word that a script computes.
+func GPURequestOf(args []string, unknown string) (r GPURequest) {
 	globals, rest := parseOptions(args[1:])
 	if len(rest) > 0 && rest[0] == "container" {
 		rest = rest[1:]
@@ -28,6 +29,14 @@ func GPURequestOf(args []string) (r GPURequest) {
 		return GPURequest{}
 	}
 	options, operands := parseOptions(rest[1:])
+	for len(operands) > 1 && operands[0] == unknown && strings.HasPrefix(operands[1], "-") {
+		var more []option
+		more, operands = parseOptions(operands[1:])
+		// The word is either further options or the image. A number after --gpus may therefore be for the container's program.
+		options = append(options, slices.DeleteFunc(more, func(o option) bool {
+			return o.name == "--gpus" && o.value != "all" && !strings.Contains(o.value, "device=")
+		})...)
+	}
 	variables, usesRuntime := map[string]string{}, filepath.Base(args[0]) == "nvidia-docker"
 	for _, o := range options {
 		switch isDevice := o.name == "--device"; {

@@ -69,12 +69,20 @@ func (s *shell) noteWork(at place, args []string) {
 	case name == "exec" && len(args) == 1: // it only redirects
 	case name == "tail" && slices.ContainsFunc(args, isFollowOption):
 		s.noteForeground(at)
-	case isListed(viewers, name) && !at.writesFile:
-		if s.lastWork != nil && s.lastWork.awaited != nil {
-			s.lastWork = s.lastWork.awaited
-		}
+	case name == "timeout" && len(args) > 2 && args[2] == "tail":
+		s.noteSleep(at, args[1])
+		s.notePeek()
+	case !at.writesFile && (isListed(viewers, name) || (name == "sed" && slices.Contains(args, "-n"))):
+		s.notePeek()
 	case !isListed(builtins+" "+statusCommands, args[0]):
 		s.noteForeground(at)
+	}
+}
+
+// notePeek follows a look at a log. A sleep before it has only given the work time to start.
+func (s *shell) notePeek() {
+	if s.lastWork != nil && s.lastWork.awaited != nil {
+		s.lastWork = s.lastWork.awaited
 	}
 }
 

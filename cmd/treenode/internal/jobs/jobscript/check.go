@@ -215,8 +215,8 @@ type place struct {
 	branch string
 	// isDoubtful is set if such a condition may be meant to keep the statement out of a job like this one.
 	isDoubtful bool
-	// isForOwnProgram is set for the assignments before a call of treenode.
-	isForOwnProgram bool
+	// ignoresGPUs is set for the assignments before a program, such as treenode, that does not use the selected GPUs.
+	ignoresGPUs bool
 	// isChecked is set if the script acts on the statement's exit code.
 	isChecked bool
 	// acceptsEmpty is set if the statement may well work with an empty variable, as a test does. isReport is set if its

@@ -64,7 +64,7 @@ func (c *checker) noteDaemon(at place, args []string) {
 	case "docker", "nvidia-docker", "podman":
 		d.hasContainer = d.hasContainer || (startsContainer(rest) && !followsRecipe(rest))
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
-			c.containerGPUs(at, container.GPURequestOf(inv.args))
+			c.containerGPUs(at, container.GPURequestOf(inv.args, unknown))
 		}
 	case "docker-compose", "podman-compose":
 		c.noteDaemon(at, slices.Concat([]string{"docker", "compose"}, rest))

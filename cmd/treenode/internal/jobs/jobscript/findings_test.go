@@ -31,6 +31,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"for i in 1 2; do train $i & sleep $gap; done", "while read i; do train $i & sleep 5m; done <list", "a & sleep 30; b & /bin/sleep 0.5; date",
 			"train & sleep 2; kill -0 $! && echo started", "train & sleep 5; nvidia-smi",
 			"train & sleep 3; tail log", "train & sleep 60; cat log | grep -i error; ls", "train & head -n 5 log", "train & sleep 10", "nohup train & sleep 30",
+			"train & timeout 30 tail -f log", "train & sed -n 1,5p log",
 			`train & echo "$(wc -l <log)"`, "train & nvidia-smi -l 1 >gpu.log &",
 		},
 		"": {

@@ -140,7 +140,7 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 	}
 	if !a.Naked {
 		value, certain := s.valueOf(a), s.certain(at, a.Value)
-		if !at.isForOwnProgram {
+		if !at.ignoresGPUs {
 			s.setGPUs(at, name, certain)
 		}
 		if a.Append || a.Array != nil || a.Index != nil {

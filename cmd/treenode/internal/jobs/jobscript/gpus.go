@@ -46,9 +46,10 @@ func isGPUVariable(name string) bool {
 	return slices.Contains(selectors, name) || name == "NVIDIA_VISIBLE_DEVICES" || name == "HIP_VISIBLE_DEVICES"
 }
 
+// mentionsGPUs reports whether a condition may be meant to find out if the script has been given GPUs.
 func mentionsGPUs(parent syntax.Node) bool {
 	for node := range syntax.Preorder(parent) {
-		if p, ok := node.(*syntax.ParamExp); ok && isGPUVariable(nameOf(p)) {
+		if name, ok := node.(*syntax.Lit); ok && (isGPUVariable(name.Value) || isListed("TREENODE_JOB_ID TREENODE_CONSUMER", name.Value)) {
 			return true
 		}
 	}

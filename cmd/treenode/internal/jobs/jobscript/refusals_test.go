@@ -21,11 +21,11 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 		"selects: starts a container": {
 			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
 			"docker run --runtime=nvidia x", "nvidia-docker run x", "docker run --gpus all -e CVD=0 x", "docker run --device /dev/kfd --device /dev/dri x",
-			`o="--gpus all"; docker run $o x`,
+			`o="--gpus all"; docker run $o x`, `docker run -e A="a b" --gpus all x`, "docker run --rm $(options) --gpus all x",
 		},
 		"warning: changes": {
 			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
-			`if [ "$CVD" = 7 ]; then export CVD=0; fi`,
+			`if [ "$CVD" = 7 ]; then export CVD=0; fi`, "[ -v CVD ] || export CVD=0", `[ -n "$TREENODE_JOB_ID" ] || export CVD=0`,
 		},
 		"": {
 			"# export CVD=0", "CVD= train", "CVD=-1 train", "export CVD=$GPU", "g=-1; CVD=$g train", "bash on.sh -1", "echo CVD=0", "unused() { CVD=0 a; }", "exit; CVD=0 a",
@@ -33,9 +33,9 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			`IFS=, read -ra gpus <<<"$CVD"; for i in 0 1; do CVD=${gpus[i]} train & done; wait`, "for g in ${CVD//,/ }; do CVD=$g train; done",
 			`if [ "$DEBUG" = 1 ]; then export CVD=0; fi`, `[ -n "$1" ] && export CVD=0`, `case $1 in local) CVD=0;; *) ;; esac`, "export HIP_VISIBLE_DEVICES=0",
 			`if [ -n "$GIVEN" ]; then a; else CVD=0 a; fi`, "CVD=0 treenode run --gpus 1 -- train", "env CVD=0 treenode run --gpus 1 -- train",
-			"docker run x train --gpus 1", `docker run --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" x`, "docker run --gpus all -e CVD x", "docker run --gpus all -e CVD=$CVD x",
+			`docker run --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" x`, "docker run --gpus all -e CVD x", "docker run --gpus all -e CVD=$CVD x", "docker run x train --gpus 1",
 			"docker run --gpus all x treenode run -- train", "docker run --gpus all x nvidia-smi", "docker -H ssh://other run --gpus all x",
-			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x",
+			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x", "docker run $(image) --gpus 1", "CVD=0 nvidia-smi",
 		},
 	} {
 		for _, script := range scripts {

@@ -329,7 +329,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		at = s.newBranch(at)
 	}
 	prefix := at
-	prefix.isForOwnProgram = program == ownProgram
+	prefix.ignoresGPUs = program == ownProgram || isListed(statusCommands, program)
 	for _, a := range cmd.Assigns {
 		s.assign(prefix, a, true)
 	}
@@ -397,11 +397,24 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		if s.scripts < maxScripts && !strings.Contains(name, unknown) {
 			s.command(at, args)
 		}
-		if _, code := ShellCode(args); code == "" {
-			expanded = strings.Fields(strings.Join(expanded, " ")) // a variable may have several words
-		}
-		s.noteDaemon(at, expanded)
+		s.noteDaemon(at, splitFields(cmd.Args, expanded))
 	}
+}
+
+// splitFields splits those expanded words that a shell would make several arguments of.
+func splitFields(words []*syntax.Word, expanded []string) (fields []string) {
+	isArray := func(part syntax.WordPart) bool {
+		p, ok := part.(*syntax.ParamExp)
+		return ok && p.Index != nil
+	}
+	for i, w := range words {
+		if _, isUnquoted := w.Parts[0].(*syntax.ParamExp); isUnquoted || expanded[0] == "eval" || slices.ContainsFunc(flatten(w.Parts), isArray) {
+			fields = append(fields, strings.Fields(expanded[i])...)
+		} else {
+			fields = append(fields, expanded[i])
+		}
+	}
+	return fields
 }
 
 func (s *shell) callFunction(at place, f function) {
