@@ -56,7 +56,7 @@ func TestScriptThatSelectsGPUsNeedsTheWholeMachine(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 2)
 	l.must(t, ".", `echo 'export CUDA_VISIBLE_DEVICES=0; touch ran' >job.sh; echo 'docker run --gpus all trainer' >container.sh`)
-	for command, code := range map[string]int{"submit --attach --gpus 1": 125, "run --gpus 1": 125} {
+	for command, code := range map[string]int{"submit --gpus 1": 2, "submit --cpus 1": 2, "submit --attach --gpus 1": 125, "run --gpus 1": 125} {
 		l.expectRejected(t, "treenode "+command+" -- sh ../job.sh", code, "line 1 of ../job.sh changes CUDA_VISIBLE_DEVICES")
 		l.expectRejected(t, "treenode "+command+" -- sh ../container.sh", code, "starts a container with --gpus all")
 	}

@@ -89,7 +89,7 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 	if err := flags.resolve(cmd); err != nil {
 		return err
 	}
-	return w.checkScripts(cmd, command)
+	return w.checkScripts(cmd, flags, command)
 }
 
 func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command process.Command) error {
@@ -106,6 +106,9 @@ func (w *submitter) submit(cmd *cobra.Command, flags *claimFlags, command proces
 	model, err := w.newModel(ctx, b, command)
 	if err != nil {
 		return s.ExplainError(err)
+	}
+	if err := checkSelections(ctx, s, flags, model.Request.Question, command.Args, w.findings.Selections); err != nil {
+		return err
 	}
 	if err := w.addCopy(ctx, b, model, command.Args); err != nil {
 		return err
@@ -223,9 +226,7 @@ func (w *submitter) commandLine(o *waiter.Order, replacer *strings.Replacer) []b
 	words := []string{"cd", phrase.ShellQuote(string(o.Job.Dir)), "&&"}
 	for _, v := range o.Values {
 		words = append(words, sweep.Variable(v.Name)+"="+phrase.ShellQuote(string(v.Text)))
-		if v.Index != "" {
-			words = append(words, jobscript.IndexVariable+"="+v.Index)
-		}
+		words = append(words, sweep.IndexSettings(v)...)
 	}
 	words = append(words, "treenode")
 	for i := 0; i < len(w.typedFlags); i++ {

@@ -153,9 +153,9 @@ func (w *submitter) shownCommand(args []string, dir []byte) []string {
 
 // checkScripts returns an error if the job would not run as its author meant, and prints warnings if it may not. It
 // puts the interpreter before a script whose #! line Linux would not see.
-func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) error {
+func (w *submitter) checkScripts(cmd *cobra.Command, flags *claimFlags, command *process.Command) error {
 	attached, _ := cmd.Flags().GetBool(attachFlag) // submit has that flag
-	checked := jobscript.Job{Args: command.Args, Script: w.script, HasInput: attached}
+	checked := jobscript.Job{Args: command.Args, Script: w.script, HasInput: attached, LacksGPUs: flags.lacksGPUs()}
 	if w.script != nil {
 		w.scriptSource = inputPath(cmd)
 		dir, _ := syscall.Getwd() // after an error, the name is an absolute path
@@ -173,10 +173,10 @@ func (w *submitter) checkScripts(cmd *cobra.Command, command *process.Command) e
 			warnings = append(warnings, "warning: "+text)
 		}
 	}
-	for _, selection := range w.findings.Selections {
-		warnings = append(warnings, "warning: "+selection.Reason)
-	}
-	if refusal != nil && !w.description.NoScriptChecks { // otherwise checkDaemon prints this
+	if refusal != nil && !w.description.NoScriptChecks { // otherwise the later checks print these
+		for _, selection := range w.findings.Selections {
+			warnings = append(warnings, "warning: "+selection.Reason)
+		}
 		warnings = append(warnings, w.findings.Daemons.Warning()...)
 	}
 	if w.script != nil && jobscript.Interpreter(w.script) == nil && sharesPipeWithShell() {
