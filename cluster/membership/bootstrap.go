@@ -77,7 +77,11 @@ func (m *Membership) formOnce() string {
 	}
 	m.tokenRejected.Store(false)
 	if m.BootstrapExpect == 0 || m.Joining() {
-		return "no cluster member responds at the --join addresses" + problem + "; " + restoreAdvice
+		state := "no cluster member responds at the --join addresses" + problem + "; " + restoreAdvice
+		if !m.Joining() {
+			state += ". For a new cluster, start its nodes once with --bootstrap-expect"
+		}
+		return state
 	}
 	group := []peer.Hello{m.Hello()}
 	for _, p := range peers {

@@ -25,8 +25,15 @@ func (m *Membership) isFounder(raftID string, members int) bool {
 	return slices.ContainsFunc(peers, func(p peer.Hello) bool { return p.RaftID == raftID })
 }
 
-// founderCount returns the expected size of the cluster, including this node.
-func (m *Membership) founderCount() int { return max(m.BootstrapExpect, len(m.Join)) }
+// founderCount returns the expected size of the cluster, including this node. If
+// nothing but one join address gives the size, that may be a name for all nodes.
+func (m *Membership) founderCount() int {
+	if m.BootstrapExpect > 0 || len(m.Join) != 1 {
+		return max(m.BootstrapExpect, len(m.Join))
+	}
+	responses, problems := m.Roster.GreetAll(m.Join)
+	return len(responses) + len(problems)
+}
 
 // revokeExemption removes an exemption from the join token requirement, or a token, if
 // it exists. The caller must be the leader and hold the gate's lock.

@@ -92,13 +92,22 @@ func (w *fakeCluster) GreetNode(_ context.Context, addr, _ string) (peer.Hello, 
 }
 
 func (w *fakeCluster) GreetAll(addresses []string) (responses []peer.Hello, problems map[string]error) {
+	if slices.Equal(addresses, []string{allNodes}) {
+		addresses = []string{"n1:1", "n2:1", "n3:1"}
+	}
+	problems = map[string]error{}
 	for _, addr := range addresses {
 		if h, ok := w.nodes[addr]; ok {
 			responses = append(responses, h)
+		} else {
+			problems[addr] = errors.New("no response")
 		}
 	}
-	return responses, nil
+	return responses, problems
 }
+
+// allNodes is a name with the addresses of n1 to n3.
+const allNodes = "nodes:1"
 
 func (w *fakeCluster) Absent(_ context.Context, servers []raft.Server, _ uint64) map[raft.ServerID]string {
 	absent := map[raft.ServerID]string{}
@@ -181,6 +190,29 @@ func TestFoundersJoinInAnyOrder(t *testing.T) {
 				t.Errorf("a fourth node without a token: %v", err)
 			}
 		})
+	}
+}
+
+// Without --bootstrap-expect, a restored cluster waits for a node at each address of its one join name,
+// also for one that starts later.
+func TestFoundersJoinByOneName(t *testing.T) {
+	t.Parallel()
+	w, m := newLeader(t, "n1")
+	m.BootstrapExpect, m.Join = 0, []string{allNodes}
+	exemption := fsm.JoinToken{ID: fsm.FoundersID, Hash: [sha256.Size]byte{1}, Expires: 1 << 40}
+	if _, err := w.Append(fsm.EncodeJoinToken(1, fsm.JoinTokenChange{Op: fsm.JoinTokenMake, Token: exemption}))(); err != nil {
+		t.Fatal(err)
+	}
+	n3 := w.nodes["n3:1"]
+	delete(w.nodes, "n3:1")
+	for _, node := range []string{"n2", "n3"} {
+		if err := m.handleJoin(t.Context(), joinRequest{RaftID: node + "@a", Peer: node + ":1"}); err != nil {
+			t.Errorf("handleJoin(%s) = %v, want nil", node, err)
+		}
+		w.nodes["n3:1"] = n3
+	}
+	if m.hasExemption(fsm.FoundersID) {
+		t.Error("got an exemption in the complete cluster, want none")
 	}
 }
 

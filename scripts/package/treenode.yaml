@@ -5,7 +5,11 @@
 # error. Options that are commented out show their default.
 #
 # Three nodes: give each its node_id, its addresses and, as join, the peer ports of
-# all. One node alone: bootstrap_expect: 1.
+# all. Leave bootstrap_expect at 0, so that nodes that lose their data serve no
+# empty cluster. To create the cluster, run this on each node (with 1 for one node):
+#   systemctl set-environment TREENODE_BOOTSTRAP_EXPECT=3
+#   systemctl enable --now treenode
+#   systemctl unset-environment TREENODE_BOOTSTRAP_EXPECT
 
 # name of this node (default: the host's name at the first start)
 #node_id: ""
@@ -22,8 +26,9 @@
 # host:port at which the other nodes reach this one (default: where it listens)
 #advertise: ""
 
-# number of new nodes that form a cluster together
-bootstrap_expect: 3
+# number of new nodes that form a cluster together, for their first start; if
+# you give 0, the node never creates a cluster
+bootstrap_expect: 0
 
 # host:port of other nodes' peer ports, comma-separated; may include this node
 #join: []

@@ -42,7 +42,7 @@ type manifest struct {
 						PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
 					}
 					Startup      probe `yaml:"startupProbe"`
-					Env          []struct{ Name, Value string }
+					Env          []variable
 					Ports        []containerPort
 					VolumeMounts []struct{ Name string } `yaml:"volumeMounts"`
 				}
@@ -53,6 +53,16 @@ type manifest struct {
 			}
 		}
 	}
+}
+
+type variable struct {
+	Name, Value string
+	ValueFrom   struct {
+		ConfigMap struct {
+			Name, Key string
+			Optional  bool
+		} `yaml:"configMapKeyRef"`
+	} `yaml:"valueFrom"`
 }
 
 type probe struct {
@@ -188,29 +198,34 @@ func TestKubernetesCertificateNames(t *testing.T) {
 	}
 }
 
-// Empty pods found a cluster only together with all other pods, however many replicas there are.
-func TestKubernetesFoundingNeedsAllPods(t *testing.T) {
-	set := manifests(t)["StatefulSet/treenode"]
-	container, env := set.Spec.Template.Spec.Containers[0], map[string]string{}
-	for _, e := range container.Env {
-		env[e.Name] = e.Value
+// Empty pods create a cluster only during a step of the manual, and only together with all other pods.
+func TestKubernetesFoundingIsAStep(t *testing.T) {
+	set, env := manifests(t)["StatefulSet/treenode"], map[string]variable{}
+	for _, e := range set.Spec.Template.Spec.Containers[0].Env {
+		env[e.Name] = e
 	}
-	if got, want := env["TREENODE_BOOTSTRAP_EXPECT"], fmt.Sprint(set.Spec.Replicas); got != want {
-		t.Errorf("got TREENODE_BOOTSTRAP_EXPECT %q, want %q", got, want)
+	expect := env["TREENODE_BOOTSTRAP_EXPECT"]
+	source := expect.ValueFrom.ConfigMap
+	if expect.Value != "" || !source.Optional {
+		t.Errorf("got %+v, want a value from an optional ConfigMap", expect)
 	}
-	// With more addresses than pods, a restored cluster would admit a further pod without a join token.
-	if got, want := env["TREENODE_JOIN"], set.Spec.ServiceName+".$(NAMESPACE).svc:8779"; got != want {
+	if _, found := manifests(t)["ConfigMap/"+source.Name]; found {
+		t.Errorf("the manifest has the ConfigMap %s, want only the manual to create it", source.Name)
+	}
+	// Without an address, each empty pod would create a cluster. With more addresses than pods, a restored
+	// cluster would admit a further pod without a join token.
+	if got, want := env["TREENODE_JOIN"].Value, set.Spec.ServiceName+".$(NAMESPACE).svc:8779"; got != want {
 		t.Errorf("got TREENODE_JOIN %q, want %q", got, want)
 	}
-	text, err := os.ReadFile("../../../../scripts/package/kubernetes/kustomization.yaml")
+	manual, err := os.ReadFile("../../../../docs/operating/kubernetes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"fieldPath: spec.replicas", "spec.template.spec.containers.[name=" + container.Name + "].env.[name=TREENODE_BOOTSTRAP_EXPECT].value",
+		fmt.Sprintf("create configmap %s --from-literal=%s=%d\n", source.Name, source.Key, set.Spec.Replicas), "delete configmap " + source.Name + "\n",
 	} {
-		if !bytes.Contains(text, []byte(want)) {
-			t.Errorf("kustomization.yaml lacks %q, so the variable does not follow the replicas", want)
+		if !bytes.Contains(manual, []byte(want)) {
+			t.Errorf("the manual lacks the command %q", want)
 		}
 	}
 }

@@ -20,9 +20,9 @@ var writeSample = flag.Bool("sample.write", false, "write scripts/package/treeno
 
 const samplePath = "../../../../scripts/package/treenode.yaml"
 
-// packageDefaults are the settings that the sample enables, so that an unconfigured node waits for
-// its peers instead of founding its own cluster.
-var packageDefaults = map[string]string{"bootstrap-expect": "3"}
+// packageDefaults are the settings that the sample enables, so that a node without data
+// creates no cluster unless somebody asks for one.
+var packageDefaults = map[string]string{"bootstrap-expect": "0"}
 
 // sample returns a configuration file with every option of serve. All but packageDefaults are
 // commented out, with their defaults.
@@ -35,7 +35,11 @@ func sample() string {
 # error. Options that are commented out show their default.
 #
 # Three nodes: give each its node_id, its addresses and, as join, the peer ports of
-# all. One node alone: bootstrap_expect: 1.
+# all. Leave bootstrap_expect at 0, so that nodes that lose their data serve no
+# empty cluster. To create the cluster, run this on each node (with 1 for one node):
+#   systemctl set-environment TREENODE_BOOTSTRAP_EXPECT=3
+#   systemctl enable --now treenode
+#   systemctl unset-environment TREENODE_BOOTSTRAP_EXPECT
 `)
 	servecmd.NewServe().Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Name == "config" || f.Name == "check" || f.Name == "help" {

@@ -115,8 +115,14 @@ const (
 	blockBegin = "# BEGIN treenode join: it rewrites these lines. Put your own settings outside them."
 	blockEnd   = "# END treenode join"
 	// packageDefault is the one active line of the package's configuration.
-	packageDefault = "bootstrap_expect: 3"
+	packageDefault = "bootstrap_expect: 0"
 )
+
+// isPackageDefault reports whether a line is packageDefault, or the line that earlier packages installed.
+func isPackageDefault(line string) bool {
+	line = strings.TrimSpace(line)
+	return line == packageDefault || line == "bootstrap_expect: 3"
+}
 
 // isMarker reports whether a line is blockBegin or blockEnd, whatever an editor has done to its blanks and
 // to the text after the colon.
@@ -180,7 +186,7 @@ func mergeSettings(path string, settings []setting, separator string) ([]byte, e
 			inBlock = !isMarker(line, blockEnd)
 		case isMarker(line, blockEnd):
 			return nil, fmt.Errorf("%s:%d: this line ends the settings that \"treenode join\" manages, but their opening line %q is missing", path, i+1, blockBegin)
-		case strings.TrimSpace(line) == packageDefault:
+		case isPackageDefault(line):
 			text.WriteString("#" + line + "\n")
 		case byHand == nil && slices.ContainsFunc(settings, func(s setting) bool { return s.key == key }):
 			byHand = fmt.Errorf("%s:%d: %s is set by hand, which conflicts with the value that join sets. If this machine no longer needs the manual setting, remove the line", path, i+1, key)

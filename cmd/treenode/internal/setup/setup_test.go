@@ -204,6 +204,23 @@ func FuzzReadInvitation(f *testing.F) {
 	})
 }
 
+// With the line of an earlier package, three nodes that have left would create a cluster by themselves.
+func TestLeaveRestoresTheCurrentPackageDefault(t *testing.T) {
+	for _, line := range []string{packageDefault, "bootstrap_expect: 3"} {
+		path := filepath.Join(t.TempDir(), "treenode.yaml")
+		if err := os.WriteFile(path, []byte("  "+line+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		joined, err := mergeSettings(path, []setting{{expectKey, "1"}}, ": ")
+		if err = errors.Join(err, os.WriteFile(path, joined, 0o600), removeBlock(path)); err != nil {
+			t.Fatalf("%s: got %v, want no error", line, err)
+		}
+		if got, err := os.ReadFile(path); err != nil || string(got) != "  "+packageDefault+"\n" {
+			t.Errorf("%s: got %q and the error %v, want %q", line, got, err, packageDefault)
+		}
+	}
+}
+
 func TestJoinIsRepeatableAndKeepsOptions(t *testing.T) {
 	c, dir := newTestCluster(t, freeNode(t, "a")), t.TempDir()
 	layout := layoutBelow(dir)

@@ -163,8 +163,8 @@ func removeBlock(path string, initial ...string) error {
 		switch {
 		case inBlock || isMarker(line, blockBegin):
 			inBlock = !isMarker(line, blockEnd)
-		case strings.HasPrefix(line, "#") && strings.TrimSpace(line[1:]) == packageDefault:
-			text.WriteString(line[1:] + "\n") // without it, the package's node would found a cluster by itself
+		case strings.HasPrefix(line, "#") && isPackageDefault(line[1:]):
+			text.WriteString(indentOf([]string{line[1:]}) + packageDefault + "\n") // without it, the package's node would found a cluster by itself
 		case !slices.Contains(initial, strings.TrimSpace(line)):
 			text.WriteString(line + "\n")
 		}
