@@ -244,9 +244,6 @@ func providerMove() *cobra.Command {
 			if root == hasParent {
 				return cmdutil.Usagef("either --parent PARENT or --to-root is required")
 			}
-			if hasParent && parent == "" {
-				return cmdutil.Usagef("--parent: must not be empty; use --to-root to make a root")
-			}
 			result, err := s.MoveProvider(ctx, args[0], parent)
 			return s.ShowResult(result, err)
 		}),
