@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/secret"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -57,6 +58,11 @@ func NewDoctor() *cobra.Command {
 			checkOOMRisks(ctx, &f)
 			if dataDir != "" {
 				checkDirectory(dataDir, &f)
+			}
+			for i, one := range f { // a finding may quote an option
+				f[i].About = secret.Redact(one.About)
+				f[i].Found = secret.Redact(one.Found)
+				f[i].Fix = secret.Redact(one.Fix)
 			}
 			err := s.Show(struct {
 				Findings findings `json:"findings"`
