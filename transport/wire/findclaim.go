@@ -48,8 +48,9 @@ type FindClaim struct {
 	// and no WaitSeconds, the claim succeeds only if it is its turn now; see TicketNew.
 	Ticket string `json:"ticket,omitempty"`
 	// Within lists the UUIDs of the claims of the jobs that the caller runs in. Those jobs can't end while the caller
-	// waits, so the caller may use what is reserved for claims that wait for those jobs. Other users' claims are ignored.
-	// A leased claim that goes through the queue is expected to end no later than the innermost of those jobs.
+	// waits, so a leased claim may use what is reserved for claims that wait for those jobs. It is expected to end no later than
+	// the innermost of those jobs. A claim without a lease may do so only if it ends in time, and is rejected if it could only
+	// wait for those jobs. Other users' claims are ignored.
 	Within []string `json:"within,omitempty"`
 	// Details are recorded for each consumer. Their StartedAt is ignored.
 	Details *ConsumerDetails `json:"details,omitempty"`

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -56,4 +57,23 @@ func TestLabQueue(t *testing.T) {
 	l.do("root", "user", "set", "bob", "--roles", "member")
 	l.do("bob", "claim", "new", "--gpus", "1", "--for", "1h")
 	l.expectRefusal("bob", "claim release --mine", "released 1 claim of bob")
+}
+
+func TestLabClaimInJobGetsReservedGPUsOnlyIfItEndsInTime(t *testing.T) {
+	slowtest.Skip(t)
+	l := newTestLab(t)
+	l.addUser("ann", "lab")
+	l.addUser("bob", "lab")
+	l.addHost("big", 2, "NVIDIA H100 80GB HBM3", 81559)
+	outer := l.startJob("bob", "big", "a.sh", "--gpus=1", "--for=1h", "--name=outer", "--lease=10m").awaitOutput("got big")
+	large := l.startJob("ann", "big", "b.sh", "--gpus=2", "--lease=10m").awaitOutput("big is reserved for you")
+
+	t.Setenv(cmdutil.FenceVariable, "1")
+	t.Setenv(cmdutil.ConsumerVariable, regexp.MustCompile(`[0-9a-f-]{36}`).FindString(l.do("bob", "claim", "show", "outer")))
+	l.expectRefusal("bob", "claim new --gpus 1 --for 3d --wait 20s", "would outlast that job")
+	l.do("bob", "claim", "new", "--gpus", "1", "--for", "10m", "--wait", "1m", "--name", "short")
+	l.expectRefusal("bob", "claim extend short --for 3d", "it may last at most")
+	l.do("bob", "claim", "release", "short")
+	outer.finish().awaitExit(cmdutil.ExitOK)
+	large.awaitOutput("got big").finish().awaitExit(cmdutil.ExitOK)
 }
