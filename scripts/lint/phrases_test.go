@@ -20,15 +20,16 @@ const phrasesFile = "released_phrases.go"
 // foreignText lists the files that read text for which no code exists: the output of other software, and
 // formats that are stored in the state.
 var foreignText = map[string]string{
-	"fsm/tree/cordon.go":                         "the prefix that marks an agent's cordon in the state",
-	"internal/gpu/process.go":                    "the stored reason of such a cordon",
-	"internal/gpu/fault.go":                      "the stored reason of a cordon for a fault",
-	"cluster/input/document/read.go":             "errors of the YAML library",
-	"cmd/treenode/internal/jobs/dispatch/ssh.go": "the messages of ssh",
-	"cmd/treenode/internal/host/guard/scope.go":  "the stored description of a job's unit",
-	"cluster/raftfix/log.go":                     "log lines of hashicorp/raft",
-	"cmd/treenode/internal/host/nvsmi/health.go": "the output of nvidia-smi",
-	"cmd/treenode/internal/host/nvsmi/report.go": "the output of nvidia-smi",
+	"fsm/tree/cordon.go":                           "the prefix that marks an agent's cordon in the state",
+	"internal/gpu/process.go":                      "the stored reason of such a cordon",
+	"internal/gpu/fault.go":                        "the stored reason of a cordon for a fault",
+	"cluster/input/document/read.go":               "errors of the YAML library",
+	"cmd/treenode/internal/jobs/dispatch/ssh.go":   "the messages of ssh",
+	"cmd/treenode/internal/host/guard/scope.go":    "the stored description of a job's unit",
+	"cluster/raftfix/log.go":                       "log lines of hashicorp/raft",
+	"cmd/treenode/internal/host/container/stop.go": "the output of docker --version",
+	"cmd/treenode/internal/host/nvsmi/health.go":   "the output of nvidia-smi",
+	"cmd/treenode/internal/host/nvsmi/report.go":   "the output of nvidia-smi",
 }
 
 var (

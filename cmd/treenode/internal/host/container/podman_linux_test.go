@@ -53,7 +53,7 @@ func TestPodmanAsDocker(t *testing.T) {
 		cmd.Dir, cmd.Env = dir, env
 		out, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Fatalf("%q: %v\n%s", args, err, out)
+			t.Fatalf("%q: got the error %v, want none:\n%s", args, err, out)
 		}
 		return string(out)
 	}
