@@ -35,6 +35,7 @@ var unitChecksums = []string{
 	"641007b71d0ec05f8b8f933061b117b4644653f846ee0fc79c5bd2a2c7f94b96",
 	"50cdf8cedc1ca093a8059c49a7259eefd49e1c713a976f75a39916dde028aaee",
 	"e0887dcda330af62d1a9b6f4755acff5d52c2d75adf3a003a5d07c1805ed1869",
+	"822734fc510dd72018492910cc62b7fb136870715fe7ae66c8dcc682b0a6af6d",
 }
 
 // ownUnit returns the path of the unit that join writes. It takes precedence over the package's.
