@@ -18,8 +18,8 @@ func pipelineMutations() []mutation {
 		},
 		{
 			name:  "retry-loses-variables",
-			bug:   "Accurate: the retries of a loop all get the present value of its variable",
-			edits: []edit{{file: jobs + "submit/retry_environment.go", old: "first != nil && group.differing[name]", new: "false"}},
+			bug:   "Accurate: the retries of a loop lose its variable",
+			edits: []edit{{file: jobs + "submit/retry_environment.go", old: "counts[setting] < len(envs)", new: "false"}},
 		},
 		{
 			name:  "retry-skips-predecessors",

@@ -45,6 +45,72 @@ func TestRetryReportsWhatItDoesNotChange(t *testing.T) {
 	}
 }
 
+func TestRetryHasItsJobsEnvironment(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	const wait = "; treenode wait s 2>&1 || true"
+	l.must(t, "work", `mkdir venv; printf '%s\n' '#!/bin/sh' 'echo "${MAX_TOKENS-unset}-$DATA-$DB_PASS" >>ran; false' >venv/tool; chmod +x venv/tool
+		export PATH=$PWD/venv:$PATH DATA=old DB_PASS=first-password SSH_AUTH_SOCK=/old
+		treenode submit --gpus 1 --name s -- tool
+		MAX_TOKENS=128 treenode submit --gpus 1 --name s -- tool`+wait)
+	l.expectRejected(t, "treenode retry s", 1, `lacks "DB_PASS"`)
+	l.expectRejected(t, "treenode retry s --env DATA=new", 2, "only names")
+	l.expectOutput(t, "MAX_TOKENS=512 DB_PASS=second SSH_AUTH_SOCK=/new treenode retry s"+wait, `differs from yours in "DATA", "MAX_TOKENS", "PATH". --env`)
+	l.must(t, "work", "DATA=new treenode retry s --env DATA,DB_PASS"+wait)
+	l.expectRan(t, "unset-old-first-password", "128-old-first-password", "unset-old-second", "128-old-second", "unset-new-", "128-new-")
+	l.awaitNoWaiter(t)
+	l.must(t, ".", `test -d "$HOME/.local/state/treenode"; ! grep -r first-password "$HOME/.local/state/treenode"`)
+}
+
+func TestRetryIsRefusedIfAnotherProgramWouldRun(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `mkdir a b; cp /bin/false a/tool; cp /bin/true b/tool
+		PATH=$PWD/a:$PWD/b:$PATH treenode submit --gpus 1 --name s -- tool; treenode wait s || rm -r a`)
+	l.expectRejected(t, "treenode retry s", 1, "/a/tool, which is gone")
+	l.must(t, "work", "PATH=$PWD/b:$PATH treenode retry s --env PATH; treenode wait s")
+}
+
+func TestRetryRunsACorrectedScriptButNotAnotherJobs(t *testing.T) {
+	t.Parallel()
+	for _, command := range []string{"-- sh job.sh", "<job.sh"} {
+		t.Run(command, func(t *testing.T) {
+			t.Parallel()
+			l := newSubmitLab(t, 1)
+			l.must(t, "work", `echo false >job.sh; treenode submit --gpus 1 --name single `+command+`
+				treenode wait single || echo 'echo corrected >>ran' >job.sh; treenode retry single; treenode wait single
+				treenode cordon gpu-1
+				for n in 1 2; do echo "[ -e go ] && echo $n >>ran" >job.sh; treenode submit --gpus 1 --name s$n `+command+`; done
+				treenode uncordon gpu-1; treenode wait s1 s2 || touch go`)
+			retry := "treenode retry s1"
+			if command != "<job.sh" {
+				l.expectRejected(t, retry, 1, "different versions of")
+				retry += " --script submitted"
+			}
+			l.must(t, "work", retry+"; treenode wait s1; rm job.sh; treenode retry s2; treenode wait s2")
+			l.expectRan(t, "corrected", "1", "2")
+		})
+	}
+}
+
+func TestRetryDoesNotOvertakeAResubmittedPredecessor(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `treenode cordon gpu-1; treenode submit --gpus 1 --name train -- false; treenode submit --cpus 1 --name plot --after train -- true
+		treenode cancel train; treenode wait plot || treenode submit --gpus 1 --name train -- true`)
+	l.expectRejected(t, "treenode retry plot", 1, "would not wait for the newer job")
+	l.must(t, "work", "treenode uncordon gpu-1; treenode wait train; treenode retry plot; treenode wait plot")
+}
+
+func TestJobCommandsPruneOldOrders(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	for _, command := range []string{"jobs", "logs s", "wait s", "cancel s", "dismiss s", "retry s", "run --cpus 1 -- true"} {
+		l.must(t, ".", `ended=$HOME/.local/state/treenode/other/ended; umask 077; mkdir -p "$ended"; touch -d '31 days ago' "$ended/00000001.json" "$ended/pruned"
+			treenode `+command+` 2>&1 || true; test ! -e "$ended/00000001.json"`)
+	}
+}
+
 func TestLogPathIsEscaped(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

@@ -168,7 +168,7 @@ func TestSubmittedJobSurroundings(t *testing.T) {
 func TestChangedScriptIsReported(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)
-	const script = "treenode submit --gpus 1 -o json -- sh job.sh 2>../messages"
+	const script = `treenode submit --gpus 1 -o json -- sh -c '. "./$0"' job.sh 2>../messages` // this script is not stored
 	l.must(t, "work", "treenode cordon gpu-1; echo 'echo old >>ran' >job.sh")
 	first := l.submit(t, script)
 	l.must(t, "work", "echo 'echo new >>ran' >job.sh")

@@ -47,47 +47,6 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after s -- true)")
 }
 
-// Each retry is compared with the first submission.
-func TestRetryWarnsOfAnotherEnvironment(t *testing.T) {
-	t.Parallel()
-	l := newSubmitLab(t, 1)
-	const first, other = "PATH=$PWD/a:$PATH LR=1 ", "PATH=$PWD/b:$PATH EXTRA=1 "
-	const wait = "; treenode wait s 2>&1 || true"
-	l.must(t, "work", "mkdir a b; cp /bin/false a/python3; cp /bin/false b/python3")
-	l.must(t, "work", first+"TERM_PROGRAM=x treenode submit --gpus 1 --name s --each n=1..2 -- sh -c 'python3 {n}'"+wait)
-	for range 2 {
-		l.awaitNoWaiter(t)
-		l.expectOutput(t, other+"treenode retry s"+wait, `which lacks "LR", and in which "python3" is /`, "/a/python3. If", "2 jobs are submitted again")
-	}
-	l.awaitNoWaiter(t)
-	if got := l.must(t, "work", first+"treenode retry s 2>&1"+wait); strings.Contains(got, "warning") {
-		t.Errorf("got %q, want no warning with the first environment", got)
-	}
-}
-
-func TestRetryKeepsEachJobsOwnVariables(t *testing.T) {
-	t.Parallel()
-	l := newSubmitLab(t, 1)
-	l.must(t, "work", `echo 'echo "${LR-unset}-$DATA" >>ran; [ "$LR" = 3 ] || [ -e go ]' >job.sh; export DATA=old
-		treenode submit --gpus 1 --name s -- sh job.sh
-		for LR in 2 3; do export LR; treenode submit --gpus 1 --name s -- sh job.sh; done
-		treenode wait s || true`)
-	l.expectOutput(t, "LR=3 DATA=new treenode retry s; treenode wait s || touch go", `differ in "LR", so each job keeps`, `which changes "DATA"`)
-	for _, j := range l.records(t, "s")[3:] {
-		l.must(t, "work", "LR=9 DATA=last treenode retry "+j.ID+"; treenode wait "+j.ID+" || true")
-	}
-	l.must(t, "work", "treenode wait s")
-	l.expectRan(t, "unset-old", "2-old", "3-old", "unset-new", "2-new", "unset-last", "2-last")
-}
-
-func TestRetryWarnsOfProgramThatIsGone(t *testing.T) {
-	t.Parallel()
-	l := newSubmitLab(t, 1)
-	l.must(t, "work", `mkdir a b; cp /bin/false a/tool; cp /bin/true b/tool
-		PATH=$PWD/a:$PATH treenode submit --gpus 1 --name s -- tool; treenode wait s || rm -r a`)
-	l.expectOutput(t, "PATH=$PWD/b:$PATH treenode retry s; treenode wait s", "/b/tool, not /", "/a/tool. If")
-}
-
 func TestFirstJobOfUnnamedSweepIsCanceledAlone(t *testing.T) {
 	t.Parallel()
 	l := newSubmitLab(t, 1)

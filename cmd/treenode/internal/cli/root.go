@@ -102,6 +102,7 @@ func newEmptyRoot() *cobra.Command {
 			}
 			err := cmdutil.ApplyEnvironment(cmd)
 			remote.ReserveInput(cmd)
+			pruneOrders(cmd)
 			// run parses its flags again in a second process, and only one of the two warns.
 			if isFront := cmd.Name() == "run" && !process.IsSupervisor(); !isFront {
 				for _, text := range cmdutil.FlagWarnings(cmd) {

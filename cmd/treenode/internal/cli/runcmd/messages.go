@@ -115,7 +115,11 @@ func (c *reporter) suggestMachines(ctx context.Context, q wire.Question) {
 	c.suggested = true
 	if names := machinesWithCapacity(ctx, c.session, q); len(names) > 0 {
 		warn(c.session, "other machines have room now: %s", strings.Join(names, ", "))
-		warn(c.session, "to start there: %s", attachCommand(os.Args[1:len(os.Args)-len(c.args)], c.args))
+		command := []string{"COMMAND"} // arguments can hold secrets, and others may read a log
+		if render.IsTerminal(c.session.Cmd.ErrOrStderr()) {
+			command = c.args
+		}
+		warn(c.session, "to start there: %s", attachCommand(os.Args[1:len(os.Args)-len(c.args)], command))
 	}
 }
 

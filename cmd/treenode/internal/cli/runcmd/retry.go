@@ -1,10 +1,12 @@
 package runcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,7 +49,7 @@ func NewRetry() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := r.changes.check(); err != nil {
+			if err := cmp.Or(r.changes.check(), checkRetryOptions(&r.options)); err != nil {
 				return err
 			}
 			s, err := connectHere(cmd.Context(), cmd, &flags)
@@ -68,12 +70,26 @@ func NewRetry() *cobra.Command {
 	}
 	r.changes.addFlags(cmd)
 	cmd.Flags().BoolVar(&r.options.NewCopy, copyFlag, false, "run from a new copy of the project as it is now (default: from the job's earlier copy, if it had one)")
+	cmd.Flags().StringSliceVar(&r.options.PresentVariables, "env", nil, "take the variables with these `names` from your environment, or unset them if it lacks them; ALL takes all")
+	cmd.Flags().StringVar((*string)(&r.options.Script), "script", "", "the `version` of a script that has changed: present or submitted (default: present, unless it was rewritten for another job)")
+	cmd.Flags().Lookup("env").Hidden, cmd.Flags().Lookup("script").Hidden = true, true
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
 	cmdutil.AddStateFlag(cmd, &r.options.States, submit.RetriedStates)
 	cmd.Flags().StringVar(&since, "since", "", "leave out the jobs that ended before: "+cmdutil.SinceHelp)
-	cmdutil.IgnoreEnvironment(cmd, copyFlag, "quiet", "since")
+	cmdutil.IgnoreEnvironment(cmd, copyFlag, "env", "script", "quiet", "since")
 	return session.AddFlags(cmd)
+}
+
+// checkRetryOptions validates --env and --script. It does not quote a value of --env, which may be a secret.
+func checkRetryOptions(o *submit.RetryOptions) error {
+	if slices.ContainsFunc(o.PresentVariables, func(name string) bool { return name == "" || strings.Contains(name, "=") }) {
+		return cmdutil.Usagef("--env takes only names, as in: BATCH=16 treenode retry JOB --env BATCH")
+	}
+	if !slices.Contains([]submit.ScriptVersion{"", submit.PresentScript, submit.SubmittedScript}, o.Script) {
+		return cmdutil.Usagef("--script: %q is neither %s nor %s", o.Script, submit.PresentScript, submit.SubmittedScript)
+	}
+	return nil
 }
 
 // retry is one run of "treenode retry".

@@ -14,7 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 )
 
-// This file stores a script from standard input on the job's machine, for as long as the job runs.
+// This file stores a job's script on the job's machine, for as long as the job runs.
 
 // removeScriptTimeout is how long the end of a job waits for a file server to remove the script.
 const removeScriptTimeout = 2 * time.Second
@@ -44,6 +44,27 @@ func writeScript(o *dispatch.Start, env []string) (f scriptFile, err error) {
 		}
 		f.warning = fmt.Sprintf("warning: the script seems to use its own directory, but it runs from a temporary one, because it cannot be stored in %s: %v", dir, err)
 	}
+	err = f.writePrivate("script", o.Script, env)
+	return f, err
+}
+
+// writeShellScript stores the shell script of an order's command, and returns the command that runs it from there.
+func writeShellScript(o *dispatch.Start, env []string) (f scriptFile, args []string, err error) {
+	args = dispatch.Convert[string](o.Args)
+	name := args[o.Shell.Script]
+	if o.Shell.IsProgram() && !strings.Contains(name, "/") { // the kernel would pass the path that the search has found
+		name = string(o.Shell.Path)
+	}
+	launch := o.Shell.Launch(args, name, o.ShellScript, func(program string) string {
+		path, _ := o.Needs.Find(program) // the start reports a missing shell
+		return path
+	})
+	err = f.writePrivate(filepath.Base(name), launch.Text, env)
+	return f, launch.Args(f.path), err
+}
+
+// writePrivate stores a script in a new private directory below the TMPDIR of env.
+func (f *scriptFile) writePrivate(name string, text []byte, env []string) (err error) {
 	parent := ""
 	for _, setting := range env {
 		if dir, ok := strings.CutPrefix(setting, "TMPDIR="); ok {
@@ -52,14 +73,14 @@ func writeScript(o *dispatch.Start, env []string) (f scriptFile, err error) {
 	}
 	f.privateDir, err = os.MkdirTemp(cmp.Or(parent, "/tmp"), "treenode-job-") // the TMPDIR of this process may be the one that the job has lost
 	if err != nil {
-		return scriptFile{}, fmt.Errorf("cannot store the job's script: %w", err)
+		return fmt.Errorf("cannot store the job's script: %w", err)
 	}
-	f.path = filepath.Join(f.privateDir, "script")
-	if err := createScript(f.path, o.Script); err != nil {
+	f.path = filepath.Join(f.privateDir, name)
+	if err := createScript(f.path, text); err != nil {
 		f.remove()
-		return scriptFile{}, fmt.Errorf("cannot store the job's script: %w", err)
+		return fmt.Errorf("cannot store the job's script: %w", err)
 	}
-	return f, nil
+	return nil
 }
 
 // createScript never follows a link, because others may be able to write in the directory.

@@ -151,6 +151,8 @@ func (d *desk) addJob(id, name, state string) {
 	o.Job = order.Job{ID: id, Args: [][]byte{[]byte("train")}, Dir: []byte(os.Getenv("HOME")), Log: []byte(d.dir + "/" + id + ".log"), For: time.Hour, Grace: time.Minute}
 	o.Request.Name, o.Details = name, &wire.ConsumerDetails{Login: lookup.OwnJobs().Login}
 	o.Request.Question.Groups = []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}
+	o.Environment = &waiter.Environment{File: waiter.FileName(nil)}
+	d.check(errors.Join(os.MkdirAll(d.dir+"/files", 0o700), os.WriteFile(d.dir+"/files/"+o.Environment.File, nil, 0o600)))
 	text, err := json.Marshal(o)
 	d.check(errors.Join(err, os.WriteFile(d.dir+"/ended/"+id+".json", text, 0o600)))
 	if state == wire.JobWaiting {

@@ -201,8 +201,9 @@ func (b *batch) sendOnce(ctx context.Context) error {
 	return err
 }
 
-// createLogs creates the logs here, so that they get the caller's umask and group.
+// createLogs creates the logs here, so that they get the caller's group.
 func (b *batch) createLogs() error {
+	defer syscall.Umask(currentUmask())
 	b.RemoveLogs = nil
 	for _, o := range b.Orders {
 		log := string(o.Job.Log)
@@ -214,6 +215,7 @@ func (b *batch) createLogs() error {
 		if err == nil && hasID {
 			return lifecycle.ErrIDTaken
 		}
+		syscall.Umask(o.Job.Umask) // a retry has the umask of its job
 		if err := dispatch.Log(log).Create(hasID); err != nil {
 			return err
 		}

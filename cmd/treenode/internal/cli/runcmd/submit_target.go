@@ -208,6 +208,12 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		}
 		spec.Args = append(spec.Args, script.path)
 	}
+	if j.Shell != nil {
+		script, spec.Args, err = writeShellScript(&j.Start, spec.Env)
+		if err != nil {
+			return err
+		}
+	}
 	var written <-chan struct{}
 	ctx, stopDelivery := context.WithCancel(ctx)
 	defer stopDelivery()

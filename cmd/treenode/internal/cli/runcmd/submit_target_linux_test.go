@@ -78,6 +78,9 @@ read text <input; echo "input=$text"; exit 3
 			d.check(os.WriteFile(project+"/input", []byte("edited\n"), 0o600))
 			o := s.Orders[0]
 			start := dispatch.Start{Job: o.Job, Script: s.Files[o.ScriptFile]}
+			if o.Job.Shell != nil {
+				start.ShellScript = s.Files[o.Job.Shell.File]
+			}
 			start.Env = slices.Concat(s.Env, start.Env)
 			if !slices.Equal(start.Limits, order.SoftLimits()) {
 				t.Errorf("got the limits %v in the order, want the submitter's %v", start.Limits, order.SoftLimits())

@@ -3,6 +3,7 @@ package process
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -131,7 +132,16 @@ type StartError struct {
 
 // Error implements error.
 func (e *StartError) Error() string {
-	return "cannot run " + strconv.Quote(e.Name) + ": " + e.Err.Error()
+	return "cannot run " + strconv.Quote(ShownName(e.Name)) + ": " + e.Err.Error()
+}
+
+// ShownName returns how a message names a program that cannot be run. By mistake, the name may be NAME=VALUE or a whole
+// command line, and so hold a secret.
+func ShownName(program string) string {
+	if i := strings.IndexAny(program, "= \t\n"); i >= 0 {
+		return program[:i+1] + "..."
+	}
+	return program
 }
 
 // Unwrap returns the cause.

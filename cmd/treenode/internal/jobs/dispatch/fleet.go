@@ -46,6 +46,8 @@ type Fleet struct {
 	Area string
 	// Script is the file with Start.Script, or "". It is read for each offer, so that waiting jobs need no memory for it.
 	Script string
+	// ShellScript is like Script, for Start.ShellScript.
+	ShellScript string
 	// Archive is the file with the archive of Job.Copy, if that is set.
 	Archive string
 	// Wait is how long the job may wait for its start. A negative value means no limit.
@@ -187,6 +189,9 @@ func (f *Fleet) keys(m *machine) keys {
 	}
 	if f.Job.Part > 0 {
 		identity += " requeue"
+	}
+	if f.Job.Shell != nil {
+		identity += " script"
 	}
 	login := "login"
 	if f.isLocal(m) {
@@ -442,12 +447,8 @@ func (f *Fleet) start(ctx context.Context, m *machine, offer lifecycle.OfferedJo
 		return reply{}, problemf("%v", err)
 	}
 	start := Start{Job: *f.Job, Offer: offer}
-	if f.Script != "" {
-		script, err := os.ReadFile(f.Script)
-		if err != nil {
-			return reply{}, problemf("cannot read the job's script: %v", err)
-		}
-		start.Script = script
+	if err := f.readScript(&start); err != nil {
+		return reply{}, problemf("cannot read the job's script: %v", err)
 	}
 	if f.Caller != nil {
 		start.Streams = f.Caller.describe()

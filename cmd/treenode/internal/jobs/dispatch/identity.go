@@ -31,6 +31,8 @@ type Identity struct {
 	Inherits bool `json:"Inherits,omitempty"`
 	// Requeues is set by a program that understands order.Job.Part.
 	Requeues bool `json:"Requeues,omitempty"`
+	// RunsStoredScripts is set by a program that understands order.Job.Shell.
+	RunsStoredScripts bool `json:"RunsStoredScripts,omitempty"`
 	// Reusable is set if another exchange may follow on the connection.
 	Reusable bool `json:"Reusable,omitempty"`
 	// Error, if not empty, says why the other fields are unknown.
@@ -47,7 +49,7 @@ func Identify(ctx context.Context, c *client.Client, host, login string) (Identi
 		return Identity{}, err
 	}
 	caller, err := c.WhoAmI(ctx)
-	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true, Attaches: true, Containers: true, Copies: true, Inherits: true, Requeues: true}, err
+	return Identity{Host: host, User: cmp.Or(caller.User, login), Cluster: cluster, Records: true, Attaches: true, Containers: true, Copies: true, Inherits: true, Requeues: true, RunsStoredScripts: true}, err
 }
 
 // ThisHost returns Identity.Host for a command that has no --run-dir.

@@ -299,6 +299,8 @@ func (f *Fleet) compare(m *machine, them Identity) *problem {
 		return problemf("its treenode is too old to make a container part of a job. Upgrade it")
 	case f.Job.Part > 0 && !them.Requeues:
 		return problemf("its treenode is too old for --requeue. Upgrade it")
+	case !them.RunsStoredScripts && f.hasChangedScript():
+		return problemf("its treenode is too old to run a script as it was submitted, and the file has changed. Upgrade it")
 	case f.Recorded && !them.Records:
 		return problemf("its treenode is too old to report how a job ends. Upgrade it")
 	case them.Host == "":

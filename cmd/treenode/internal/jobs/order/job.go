@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/gpuenv"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 )
 
@@ -30,8 +31,18 @@ type Job struct {
 	Umask        int     `json:"Umask"`
 	Limits       []Limit `json:"Limits"`
 	Needs        Needs   `json:"Needs"`
+	// Shell is set if the job runs a stored text in place of the shell script that Args names. Earlier releases ignore it.
+	Shell *ShellScript `json:"Shell,omitempty"`
 	// Copy is set if the job runs from a copy of its project. The other fields still have the paths of the original project.
 	Copy *projectcopy.Copy `json:"Copy,omitempty"`
+}
+
+// ShellScript describes the shell script of a job's command.
+type ShellScript struct {
+	jobscript.Location
+	// Path is the absolute path of the script. File names the waiter's file with its text as it was submitted.
+	Path []byte `json:"Path"`
+	File string `json:"File"`
 }
 
 // Owner has the project, user and type of a claim. Earlier releases send and expect them as a wire.FindClaim, whose

@@ -49,7 +49,7 @@ type Program struct {
 	Name []byte `json:"Name"`
 	// Path is where the submitting machine has found it. If it is empty, any path will do.
 	Path []byte `json:"Path"`
-	// Copied is set if the program comes with the copy of the project, so that no machine lacks it.
+	// Copied is set if the program comes with the job, as its stored script or in the copy of the project, so that no machine lacks it.
 	Copied bool `json:"Copied,omitempty"`
 }
 
@@ -215,7 +215,7 @@ func (n *Needs) Lacking() string {
 		case err != nil && len(p.Path) > 0:
 			return fmt.Sprintf("it has no %s", p.Path)
 		case err != nil:
-			return fmt.Sprintf("it has no program %q", p.Name)
+			return fmt.Sprintf("it has no program %q", process.ShownName(string(p.Name)))
 		case len(p.Path) > 0 && path != string(p.Path):
 			return fmt.Sprintf("its %q is %s, not %s", p.Name, path, p.Path)
 		}

@@ -23,7 +23,7 @@ type Caller struct {
 	// FindJobs lists the jobs with the given IDs and names, oldest first. It fails if one of these selects no job.
 	FindJobs func(ctx context.Context, c *client.Client, refs []string) (wire.JobList, error)
 
-	// The jobs get Env, Umask and FixedToken. Retries get the login and host of Details.
+	// New jobs get Env, Umask and FixedToken. Retries get the secrets of Env, FixedToken, and the login and host of Details.
 	Env        []string
 	Umask      int
 	FixedToken bool
@@ -50,11 +50,13 @@ type Batch struct {
 	predecessors []wire.Job
 	// snapshots has the new copies, by the working directory of their jobs.
 	snapshots map[string]*projectcopy.Snapshot
+	// shellScripts has the names of the stored shell scripts, or "" for a file that is none.
+	shellScripts map[scriptKey]string
 }
 
 // NewBatch returns a batch without jobs.
 func NewBatch(caller Caller) *Batch {
-	b := &Batch{caller: caller, versions: waiter.Versions{}, snapshots: map[string]*projectcopy.Snapshot{}}
+	b := &Batch{caller: caller, versions: waiter.Versions{}, snapshots: map[string]*projectcopy.Snapshot{}, shellScripts: map[scriptKey]string{}}
 	b.Env = dispatch.Convert[[]byte](caller.Env)
 	return b
 }
@@ -87,7 +89,11 @@ func (b *Batch) add(o *waiter.Order, log string, env []string) {
 	if o.ScriptFile != "" {
 		o.Job.Needs.AddEnvironments(env)
 	}
+	if o.Job.Copy == nil {
+		previous = order.Needs{} // no program comes from an earlier copy
+	}
 	b.useCopy(o, previous)
+	b.storeShellScript(o)
 	o.Job.Needs.Image = b.caller.ImageOf(o.Request.Question, dispatch.Convert[string](o.Job.Args), env)
 	o.Job.Needs.Due = o.AfterFile != "" && o.Job.Needs.Remedy() != ""
 	o.Scripts = b.versions.ScriptsOf(&o.Job)

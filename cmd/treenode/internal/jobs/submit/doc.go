@@ -11,6 +11,11 @@
 // A named submission reads the orders of the failures that count under its name, until it has found the jobs that it repeats.
 // So a loop of submissions slows down while thousands of its jobs have failed.
 //
+// A retry takes a shell script for corrected if a loop has rewritten it only after the job's end, as a loop does that waits
+// for each job, unless a later job of that loop is retried by the same command.
+//
+// Passwords have no checksum, so the retries of a loop over passwords all get the caller's.
+//
 // A retry whose submission fails after its record was added is canceled in its owner's name. If the next submission of
 // that name does not repeat the retry, the retry is dismissed. The failure that it replaced then no longer counts either.
 package submit

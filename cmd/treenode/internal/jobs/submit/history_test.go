@@ -255,8 +255,8 @@ func TestRetryRepeatsEachFailureOnceAfterTheRetriesOfItsPredecessors(t *testing.
 	var replaced []string
 	for _, o := range r.Orders {
 		replaced = append(replaced, o.RetryOf)
-		if o.Job.Umask != 0o077 || !o.FixedToken || !slices.Equal(o.Job.Limits, order.SoftLimits()) {
-			t.Errorf("got the order %+v, want it to have the caller's umask, fixed token and limits", o)
+		if !o.FixedToken || !slices.Equal(o.Job.Limits, order.SoftLimits()) {
+			t.Errorf("got the order %+v, want it to have the caller's fixed token and limits", o)
 		}
 		if got, want := o.Record().Command, "command of "+o.RetryOf; got != want {
 			t.Errorf("got the record of a retry with the command %q, want %q", got, want)

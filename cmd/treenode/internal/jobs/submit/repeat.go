@@ -35,7 +35,7 @@ func (e *Earlier) MarkRepeats() {
 		key := workKey(o)
 		unmatched[key] = append(unmatched[key], o)
 	}
-	orders, present := e.caller.Orders(), waiter.VariablesOf(e.caller.Env)
+	orders, present := e.caller.Orders(), waiter.ValuesOf(e.caller.Env)
 	var reader waiter.VariableReader
 	for i, matched := 0, 0; i < len(candidates) && matched < len(e.Orders); i++ {
 		old := orders.Find(candidates[i])
@@ -76,24 +76,19 @@ func (e *Earlier) candidates() []*wire.Job {
 	return slices.Concat(failed, canceled)
 }
 
-// hasSameVariables reports whether a job or its first attempt had the present variables. If the job's variables are unknown,
+// hasSameVariables reports whether a job had the present variables. If the job's variables are unknown,
 // it reports false: the job may be from another iteration of a loop, whose failure must not be hidden.
-func (e *Earlier) hasSameVariables(reader *waiter.VariableReader, old *waiter.Order, present waiter.Variables) bool {
-	for _, env := range slices.Compact([]*waiter.Environment{old.FirstAttemptEnvironment(), old.Environment}) {
-		variables := reader.Read(old, env)
-		if variables == nil {
-			continue
-		}
-		differing := nameSet{}
-		differing.add(differingVariables(variables, present)...)
-		if len(differing) == 0 {
-			return true
-		}
-		if e.similar == "" {
-			e.similar = fmt.Sprintf("Job %s has the same command, but differs in %s. ", old.Job.ID, differing)
-		}
+func (e *Earlier) hasSameVariables(reader *waiter.VariableReader, old *waiter.Order, present map[string]string) bool {
+	variables := reader.Read(old)
+	if variables == nil {
+		return false
 	}
-	return false
+	differing := nameSet{}
+	differing.add(differingVariables(variables, present)...)
+	if len(differing) > 0 && e.similar == "" {
+		e.similar = fmt.Sprintf("Job %s has the same command, but differs in %s. ", old.Job.ID, differing)
+	}
+	return len(differing) == 0
 }
 
 // repeatedIDs returns the set of the jobs that the new orders replace.

@@ -3,6 +3,7 @@ package submit
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ type RetryOptions struct {
 	Changes Changes
 	// NewCopy is --copy.
 	NewCopy bool
+	// PresentVariables names the variables that the retries take from the caller. It may have AllVariables.
+	PresentVariables []string
+	Script           ScriptVersion
 }
 
 // Retry is the plan of one "treenode retry".
@@ -45,8 +49,9 @@ type Retry struct {
 	// pending maps the AfterFile of each old order to the predecessors that have not succeeded.
 	pending map[string][]wire.Job
 	// ignored has the IDs of the predecessors that have not succeeded, and are left out of pending because they are dismissed.
-	ignored     []string
-	environment *retryEnvironment
+	ignored []string
+	// ownEnv has the settings that each retry gets in addition to those of the batch, by the ID of the old job.
+	ownEnv map[string][]string
 }
 
 // PlanRetry chooses which jobs to submit again, and prepares their files, copies and environments. jobs are the records
@@ -71,10 +76,16 @@ func (b *Batch) PlanRetry(ctx context.Context, jobs []wire.Job, options RetryOpt
 	if err := r.readFiles(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.restoreEnvironment(ctx, jobs); err != nil {
+		return nil, err
+	}
+	if err := r.chooseScripts(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.prepareCopies(ctx); err != nil {
 		return nil, err
 	}
-	return r, r.restoreEnvironment(ctx, jobs)
+	return r, nil
 }
 
 // choose selects the jobs to retry, and sets r.old. It returns an error if a job that should be retried has no order.
@@ -100,19 +111,12 @@ func (r *Retry) choose(jobs []wire.Job, cluster string) error {
 	return fmt.Errorf("cannot retry %s: only your submitted jobs can be, for 30 days, where you have submitted them or share that home", phrase.SomeOf(choice.Missing))
 }
 
-// readFiles reads the scripts and predecessors of the old orders, and checks their directories.
+// readFiles reads the predecessors of the old orders, and checks their directories.
 func (r *Retry) readFiles(ctx context.Context) error {
 	r.pending = map[string][]wire.Job{}
 	for _, o := range r.old {
 		if _, err := os.Stat(string(o.Job.Dir)); err != nil && (o.Job.Copy == nil || r.NewCopy) {
 			return fmt.Errorf("the directory of job %s is missing: %w", o.Job.ID, err)
-		}
-		if o.ScriptFile != "" && r.Files[o.ScriptFile] == nil {
-			script, err := o.ReadFile(o.ScriptFile)
-			if err != nil {
-				return fmt.Errorf("cannot read the script of job %s: %w", o.Job.ID, err)
-			}
-			r.AddFile(script)
 		}
 		if _, read := r.pending[o.AfterFile]; o.AfterFile == "" || read {
 			continue
@@ -137,23 +141,55 @@ func (r *Retry) predecessorsOf(ctx context.Context, o *waiter.Order) ([]wire.Job
 	if err != nil {
 		return nil, err
 	}
+	var ignored []wire.Job
 	selected, err := r.followRetries(ctx, ids, func(jobs []wire.Job) (kept []wire.Job, _ error) {
 		for _, j := range jobs {
 			if !j.Dismissed || j.RetriedAs != "" {
 				kept = append(kept, j)
 			} else if j.State != wire.JobDone && !r.dismissed[j.ID] {
-				r.ignored = append(r.ignored, j.ID)
+				r.ignored, ignored = append(r.ignored, j.ID), append(ignored, j)
 			}
 		}
 		return kept, nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	pending := pendingOf(selected)
 	for _, id := range ids {
 		if r.dismissed[id] {
 			pending = append(pending, wire.Job{ID: id})
 		}
 	}
-	return pending, err
+	return pending, r.checkReplacements(ctx, o, ignored, pending)
+}
+
+// checkReplacements returns an error if a dismissed predecessor has been replaced by a newer job of its name, which has not
+// succeeded and is not among the pending predecessors. The retry would run without that job's results.
+func (r *Retry) checkReplacements(ctx context.Context, o *waiter.Order, dismissed, pending []wire.Job) error {
+	names := map[string]bool{}
+	for _, j := range dismissed {
+		if j.Name != "" && j.Name != o.Request.Name {
+			names[j.Name] = true
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	selection := r.caller.OwnJobs
+	selection.Jobs = slices.Sorted(maps.Keys(names))
+	list, err := r.caller.Client.Jobs(ctx, wire.JobQuery{JobSelection: selection})
+	if err != nil {
+		return err
+	}
+	for _, j := range pendingOf(list.Jobs) {
+		isAwaited := slices.ContainsFunc(pending, func(p wire.Job) bool { return p.ID == j.ID })
+		if j.Counts() && !isAwaited && j.SubmittedAt.After(o.Submitted) {
+			return fmt.Errorf("nothing was submitted, because job %s comes after a dismissed job named %s, and would not wait for the newer job %s (%s). "+
+				"Retry when that has succeeded, or submit the job again with --after", o.Job.ID, j.Name, j.ID, j.State)
+		}
+	}
+	return nil
 }
 
 // Fill adds the new orders to the batch. ids has a new ID for each of Records.

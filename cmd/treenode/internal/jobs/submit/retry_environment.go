@@ -1,59 +1,84 @@
 package submit
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
-	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// This file decides the environment of a retry. A retry gets the present environment, except for the variables that differ
-// between the first attempts of a name. These variables distinguish the jobs of a loop, so each job keeps its own values.
-// Jobs without a name are compared with the others that are retried with them.
+// This file decides the environment of a retry. A retry has the variables of the job that it replaces. Secrets are not on the
+// disk, so they come from the caller, if the caller has values that fit.
 
-// retryEnvironment has the environments of the jobs that one command retries.
-type retryEnvironment struct {
-	// common has the settings that all jobs get. own has each job's additional settings, by the ID of the old job.
-	common []string
-	own    map[string][]string
+// AllVariables, in RetryOptions.PresentVariables, stands for the caller's whole environment.
+const AllVariables = "ALL"
 
-	// These sets of variables are for the messages. restored has the variables that keep their earlier values. unrestorable has
-	// the variables that should keep their values but are secret. Of the first attempts' other variables, lost has those that
-	// are now unset, and changed has those that now have another value.
-	restored, unrestorable, lost, changed nameSet
-	// unknown has the IDs of the jobs that may have had values of their own, which their orders have not kept.
-	unknown []string
+// restorer makes the environments of the jobs that one command retries.
+type restorer struct {
+	present map[string]string
+	// given names the variables of --env.
+	given nameSet
+	// distinctive has, for each name of jobs, the secrets in which those jobs were submitted with different values. The
+	// caller's value may then be that of another job.
+	distinctive map[string]nameSet
+
+	// These sets are for the messages. kept has the variables in which a retry differs from the caller, and renewed has the
+	// credentials in which it differs from its job.
+	kept, renewed nameSet
 }
 
-// restoreEnvironment sets the environments of the new jobs, and says how they differ from the present and the earlier
-// environments. jobs are the records that Refs select.
+// restoreEnvironment sets the environments of the new jobs. jobs are the records that Refs select.
 func (r *Retry) restoreEnvironment(ctx context.Context, jobs []wire.Job) error {
+	if slices.Contains(r.PresentVariables, AllVariables) {
+		return nil // the batch has the caller's environment
+	}
 	others, err := r.otherAttempts(ctx, jobs)
 	if err != nil {
 		return err
 	}
-	r.environment = newRetryEnvironment(r.old, others, r.caller.Env, new(waiter.VariableReader).Read)
-	r.Env = dispatch.Convert[[]byte](r.environment.common)
+	e := newRestorer(r.caller.Env, r.PresentVariables, slices.Concat(r.old, others))
+	var reader waiter.VariableReader
+	// The jobs of a sweep have the same environment, which is made once.
+	var keys []string
+	envs := map[string]map[string]string{}
+	checked := map[string]bool{}
 	for _, o := range r.old {
-		first := o.FirstAttemptEnvironment()
-		if first == nil || r.Files[first.File] != nil {
-			continue
+		key := fmt.Sprintf("%q %v", o.Request.Name, o.Environment)
+		keys = append(keys, key)
+		if envs[key] == nil {
+			envs[key], err = e.restore(o, reader.Read(o))
+			if err != nil {
+				return err
+			}
 		}
-		if content, err := o.ReadFile(first.File); err == nil { // otherwise the first attempt's values stay unknown
-			r.AddFile(content)
+		if needs := fmt.Sprint(o.Job.Needs); !checked[needs] && !e.given["PATH"] {
+			checked[needs] = true
+			if err := checkPrograms(o); err != nil {
+				return err
+			}
 		}
 	}
-	r.notices = append(r.notices, r.environment.messages(r.old)...)
+	common, own := splitCommon(envs)
+	r.Env, r.ownEnv = dispatch.Convert[[]byte](common), map[string][]string{}
+	for i, o := range r.old {
+		r.ownEnv[o.Job.ID] = own[keys[i]]
+	}
+	if len(e.kept) > 0 {
+		r.notef("a retry has its job's environment, which differs from yours in %s. --env NAME takes a variable from yours", e.kept)
+	}
+	if len(e.renewed) > 0 {
+		r.notef("a retry gets your present %s", e.renewed)
+	}
 	return nil
 }
 
@@ -89,155 +114,128 @@ func (r *Retry) otherAttempts(ctx context.Context, jobs []wire.Job) (others []*w
 	return others, nil
 }
 
-// addRetry adds the order that replaces an old one, with its own variables.
+// addRetry adds the order that replaces an old one, with its own variables and umask.
 func (r *Retry) addRetry(o, old *waiter.Order) {
-	own := r.environment.own[old.Job.ID]
-	r.add(o, string(o.Job.Log), slices.Concat(r.environment.common, own))
+	own := r.ownEnv[old.Job.ID]
+	r.add(o, string(o.Job.Log), slices.Concat(dispatch.Convert[string](r.Env), own))
 	o.Job.Env = slices.Concat(dispatch.Convert[[]byte](own), o.Job.Env)
-	o.FirstEnvironment = old.FirstAttemptEnvironment()
+	o.Job.Umask = old.Job.Umask
+	o.FirstEnvironment = &waiter.Environment{Secrets: old.FirstSecrets()}
 }
 
-// readVariables is waiter.VariableReader.Read.
-type readVariables func(*waiter.Order, *waiter.Environment) waiter.Variables
-
-// newRetryEnvironment returns the environments for retrying the old orders, given the other orders of their names and
-// the present environment.
-func newRetryEnvironment(old, others []*waiter.Order, env []string, read readVariables) *retryEnvironment {
-	e := &retryEnvironment{own: map[string][]string{}, restored: nameSet{}, unrestorable: nameSet{}, lost: nameSet{}, changed: nameSet{}}
-	groups := compareFirstAttempts(slices.Concat(old, others), read)
-	for _, group := range groups {
-		for name := range group.differing {
-			if waiter.IsSecret(name) {
-				e.unrestorable.add(name)
-			} else {
-				e.restored.add(name)
-			}
+// newRestorer returns a restorer for a caller's environment and --env. orders are the jobs to retry, and the others of their
+// names. Jobs without a name count as having the same name.
+func newRestorer(env, given []string, orders []*waiter.Order) *restorer {
+	e := &restorer{present: waiter.ValuesOf(env), given: nameSet{}, distinctive: map[string]nameSet{}, kept: nameSet{}, renewed: nameSet{}}
+	e.given.add(given...)
+	reference := map[string]map[string]string{}
+	for _, o := range orders {
+		group, secrets := o.Request.Name, o.FirstSecrets()
+		if e.distinctive[group] == nil {
+			e.distinctive[group], reference[group] = nameSet{}, secrets
 		}
-	}
-	e.common = slices.DeleteFunc(slices.Clone(env), func(setting string) bool {
-		name, _, _ := strings.Cut(setting, "=")
-		return e.restored[name]
-	})
-	present, restored := waiter.VariablesOf(env), slices.Sorted(maps.Keys(e.restored))
-	for _, o := range old {
-		first, group := read(o, o.FirstAttemptEnvironment()), groups[o.Request.Name]
-		for _, name := range restored {
-			source := present
-			if first != nil && group.differing[name] {
-				source = first
-			}
-			if value, ok := source[name]; ok {
-				e.own[o.Job.ID] = append(e.own[o.Job.ID], name+"="+value)
-			}
-		}
-		if first != nil {
-			e.noteChanges(first, present, group.differing)
-			continue
-		}
-		if group.size > 1 {
-			e.unknown = append(e.unknown, o.Job.ID)
-		}
-		for _, name := range o.Variables {
-			if _, ok := present[name]; !ok && !incidentalVariable.MatchString(name) && !strings.HasPrefix(name, sweep.VariablePrefix) && name != jobscript.IndexVariable {
-				e.lost.add(name)
+		for _, name := range slices.Concat(slices.Collect(maps.Keys(secrets)), slices.Collect(maps.Keys(reference[group]))) {
+			if secrets[name] != reference[group][name] {
+				e.distinctive[group].add(name)
 			}
 		}
 	}
 	return e
 }
 
-// noteChanges adds the variables in which a first attempt differs from the present environment, except the given ones.
-func (e *retryEnvironment) noteChanges(first, present waiter.Variables, except nameSet) {
-	for _, name := range differingVariables(first, present) {
-		switch _, isSet := present[name]; {
-		case except[name]:
-		case isSet:
-			e.changed.add(name)
-		default:
-			e.lost.add(name)
-		}
+// restore returns the variables of a job's retry, or an error if one of them cannot be restored. The error shows no value.
+func (e *restorer) restore(o *waiter.Order, own *waiter.Variables) (map[string]string, error) {
+	if own == nil {
+		return nil, fmt.Errorf("nothing was submitted, because the variables of job %s are not kept. "+
+			"Set them as they were, and retry with \"--env %s\", which takes your whole environment", o.Job.ID, AllVariables)
 	}
-}
-
-// attemptGroup describes the first attempts of one name.
-type attemptGroup struct {
-	size int
-	// reference has the variables of one attempt. differing names the variables in which any other attempt differs from reference.
-	reference waiter.Variables
-	differing nameSet
-}
-
-// compareFirstAttempts returns the groups of the orders, by name.
-func compareFirstAttempts(orders []*waiter.Order, read readVariables) map[string]*attemptGroup {
-	groups := map[string]*attemptGroup{}
-	for _, o := range orders {
-		group := groups[o.Request.Name]
-		if group == nil {
-			group = &attemptGroup{differing: nameSet{}}
-			groups[o.Request.Name] = group
-		}
-		group.size++
-		switch first := read(o, o.FirstAttemptEnvironment()); {
-		case first == nil:
-		case group.reference == nil:
-			group.reference = first
-		default:
-			group.differing.add(differingVariables(group.reference, first)...)
-		}
-	}
-	return groups
-}
-
-// messages returns what the user should know of the environments. They name variables, and never show their values.
-func (e *retryEnvironment) messages(old []*waiter.Order) (messages []string) {
-	const remedy = "If that matters, cancel the new jobs, and "
-	if len(e.restored) > 0 {
-		messages = append(messages, fmt.Sprintf("the first attempts differ in %s, so each job keeps its own value", e.restored))
-	}
-	if len(e.unrestorable) > 0 {
-		messages = append(messages, fmt.Sprintf("warning: the first attempts differ in %s, but such values may be secret and are not kept, so all jobs get the present ones. "+
-			remedy+"retry each by its ID with its value", e.unrestorable))
-	}
-	if len(e.unknown) > 0 {
-		messages = append(messages, fmt.Sprintf("warning: the values of the variables of %s are not kept, as after an earlier release, so these jobs get the present ones. "+
-			remedy+"retry each by its ID with its values", phrase.SomeOf(e.unknown)))
-	}
-	var clauses []string
-	if len(e.changed) > 0 {
-		clauses = append(clauses, fmt.Sprintf("which changes %s", e.changed))
-	}
-	if len(e.lost) > 0 {
-		clauses = append(clauses, fmt.Sprintf("which lacks %s", e.lost))
-	}
-	if change := e.movedProgram(old); change != "" {
-		clauses = append(clauses, "in which "+change)
-	}
-	if len(clauses) > 0 {
-		messages = append(messages, "warning: a retry gets your present environment, "+strings.Join(clauses, ", and ")+". "+remedy+"retry them with the earlier environment")
-	}
-	return messages
-}
-
-// movedProgram describes the first program whose path differs between a job's submission and its retry, or returns "". It
-// also checks the Python that the submission's PATH finds now, which a job's script is likely to run.
-func (e *retryEnvironment) movedProgram(orders []*waiter.Order) string {
-	seen := map[string]bool{}
-	for _, o := range orders {
-		first := o.FirstAttemptNeeds()
-		key := fmt.Sprint(first) // the jobs of a sweep have the same key
-		if seen[key] {
-			continue
-		}
-		seen[key] = true
-		first.Programs = slices.Clone(first.Programs)
-		first.Add("python3")
-		env := slices.Concat(e.common, e.own[o.Job.ID])
-		for _, p := range first.Programs {
-			now := order.NeedsOf(string(p.Name), string(o.Job.Dir), env).Programs[0].Path
-			if len(p.Path) > 0 && len(now) > 0 && !bytes.Equal(now, p.Path) {
-				return fmt.Sprintf("%q is %s, not %s", p.Name, now, p.Path)
+	env := maps.Clone(own.Values)
+	maps.DeleteFunc(env, func(name, _ string) bool { return e.given[name] })
+	for name, value := range e.present {
+		switch _, isSecret := own.Secrets[name]; {
+		case e.given[name], own.MatchesSecret(name, value), isSecret && isOfCaller(name), waiter.IsOwnVariable(name):
+			env[name] = value
+		case own.Values[name] == "" && waiter.IsCredential(name, value) && !e.distinctive[o.Request.Name][name]:
+			env[name] = value
+			if !isOfCaller(name) {
+				e.renewed.add(name)
 			}
 		}
 	}
-	return ""
+	unset, different := nameSet{}, nameSet{}
+	for name := range own.Secrets {
+		_, isRestored := env[name]
+		switch _, isSet := e.present[name]; {
+		case isRestored, e.given[name], isOfCaller(name):
+		case isSet:
+			different.add(name)
+		default:
+			unset.add(name)
+		}
+	}
+	if len(unset)+len(different) > 0 {
+		return nil, unrestorableError(o.Job.ID, unset, different)
+	}
+	e.kept.add(differingVariables(&waiter.Variables{Values: env}, e.present)...)
+	return env, nil
+}
+
+// isOfCaller reports whether a variable describes the caller's login, and so need not be as it was.
+func isOfCaller(name string) bool {
+	return incidentalVariable.MatchString(name) || waiter.IsOwnVariable(name)
+}
+
+func unrestorableError(id string, unset, different nameSet) error {
+	var clauses []string
+	if len(unset) > 0 {
+		clauses = append(clauses, fmt.Sprintf("lacks %s", unset))
+	}
+	if len(different) > 0 {
+		clauses = append(clauses, fmt.Sprintf("has another value of %s", different))
+	}
+	maps.Copy(unset, different)
+	return fmt.Errorf("nothing was submitted, because job %s had variables that may be secret and are not kept, and your environment %s. "+
+		"Set them as they were; jobs with different values need a retry each, by ID. To take them as they are now, add \"--env %s\"",
+		id, strings.Join(clauses, ", and "), strings.Join(slices.Sorted(maps.Keys(unset)), ","))
+}
+
+// splitCommon returns the sorted settings that all environments have, and the other settings of each.
+func splitCommon(envs map[string]map[string]string) (common []string, own map[string][]string) {
+	counts := map[string]int{}
+	for _, env := range envs {
+		for name, value := range env {
+			counts[name+"="+value]++
+		}
+	}
+	own = map[string][]string{}
+	for key, env := range envs {
+		for _, name := range slices.Sorted(maps.Keys(env)) {
+			if setting := name + "=" + env[name]; counts[setting] < len(envs) {
+				own[key] = append(own[key], setting)
+			}
+		}
+	}
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < len(envs) })
+	return slices.Sorted(maps.Keys(counts)), own
+}
+
+// checkPrograms returns an error if a job's program or Python environment has been removed, so that its retry would find
+// another program of that name. The check of the machines reports a program that is missing altogether.
+func checkPrograms(o *waiter.Order) error {
+	needs := o.Job.Needs
+	for i, p := range needs.Programs {
+		if _, err := os.Stat(string(p.Path)); len(p.Path) == 0 || p.Copied || !errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if _, err := needs.Find(string(p.Name)); err == nil || (i > 0 && isInSearchPath(&needs, p)) {
+			return fmt.Errorf("nothing was submitted, because job %s used %s, which is gone, so its retry would run another program. "+
+				"Restore it, or activate the environment to use, and add \"--env PATH\"", o.Job.ID, p.Path)
+		}
+	}
+	return nil
+}
+
+// isInSearchPath reports whether a program was in one of the job's search directories.
+func isInSearchPath(needs *order.Needs, p order.Program) bool {
+	return slices.Contains(filepath.SplitList(string(needs.SearchPath)), filepath.Dir(string(p.Path)))
 }

@@ -1,52 +1,82 @@
 package submit
 
 import (
-	"slices"
+	"crypto/sha256"
+	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/transport/wire"
 )
 
+// checksums returns what orders keep of secret settings. Stored orders have these checksums, so they must never change.
+func checksums(settings string) map[string]string {
+	secrets := waiter.ValuesOf(strings.Fields(settings))
+	for name, value := range secrets {
+		secrets[name] = fmt.Sprintf("%.2x", sha256.Sum256([]byte(name+"="+value)))
+		if strings.Contains(name, "PASSWORD") {
+			secrets[name] = ""
+		}
+	}
+	return secrets
+}
+
 func TestRetryEnvironment(t *testing.T) {
-	order := func(id, name, env string) *waiter.Order {
-		o := &waiter.Order{Environment: &waiter.Environment{File: env}}
-		o.Job.ID, o.Request.Name = id, name
-		return o
-	}
-	read := func(_ *waiter.Order, e *waiter.Environment) waiter.Variables {
-		if e == nil {
-			return nil
-		}
-		return waiter.VariablesOf(strings.Fields(e.File))
-	}
-	released := order("released", "lr", "")
-	released.Environment, released.Variables = nil, []string{"DATA", "OLD", "TREENODE_EACH_N"}
-	old := []*waiter.Order{
-		order("first", "lr", "LR=1 DEBUG=1 DATA=old SHLVL=1 TOKENIZER=a"),
-		order("second", "lr", "LR=1 DATA=old SHLVL=2 TOKENIZER=b"),
-		order("alone", "plot", "LR=5 GONE=1"),
-		released,
-	}
-	succeeded := order("done", "lr", "LR=3 DATA=old TOKENIZER=a")
-	e := newRetryEnvironment(old, []*waiter.Order{succeeded}, strings.Fields("LR=9 DEBUG=9 DATA=new SHLVL=9"), read)
-	for id, want := range map[string]string{
-		"first":    "DATA=new SHLVL=9 DEBUG=1 LR=1",
-		"second":   "DATA=new SHLVL=9 LR=1",
-		"alone":    "DATA=new SHLVL=9 DEBUG=9 LR=9",
-		"released": "DATA=new SHLVL=9 DEBUG=9 LR=9",
+	const url = "URL=postgres://ann:db/runs" // the checksum lacks the password and its @
+	for name, c := range map[string]struct {
+		// values and secrets are the job's. sibling has the secrets of another job of its name, unless it is empty.
+		values, secrets, sibling, present, flag string
+		want, wantError                         string
+	}{
+		"own values":          {values: "LR=1 PATH=/venv", present: "LR=2 DEBUG=1 PATH=/bin", want: "LR=1 PATH=/venv"},
+		"--env":               {values: "LR=1 A=1 B=1", secrets: "X_KEY=a", present: "LR=2 A=2 C=2", flag: "LR B C X_KEY", want: "LR=2 A=1 C=2"},
+		"new login":           {secrets: "STARSHIP_SESSION_KEY=a KITTY_PUBLIC_KEY=a TREENODE_GPUS=1", present: "STARSHIP_SESSION_KEY=b", want: "STARSHIP_SESSION_KEY=b"},
+		"renewed credentials": {secrets: "HF_TOKEN=a PGPASSWORD=a", present: "HF_TOKEN=b PGPASSWORD=b", want: "HF_TOKEN=b PGPASSWORD=b"},
+		"added credential":    {present: "HF_TOKEN=b SORT_KEY=loss URL=postgres://ann:x@db", want: "HF_TOKEN=b"},
+		"missing credential":  {secrets: "HF_TOKEN=a PGPASSWORD=a", wantError: `lacks "HF_TOKEN", "PGPASSWORD"`},
+		"own key of a loop":   {secrets: "API_KEY=a", sibling: "API_KEY=b", present: "API_KEY=a", want: "API_KEY=a"},
+		"another job's key":   {secrets: "API_KEY=a", sibling: "API_KEY=b", present: "API_KEY=b", wantError: `another value of "API_KEY"`},
+		"another setting":     {secrets: "SORT_KEY=loss", present: "SORT_KEY=time", wantError: `another value of "SORT_KEY"`},
+		"another cloud":       {secrets: "OS_CLOUD=test", present: "OS_CLOUD=real", wantError: "--env OS_CLOUD"},
+		"renewed URL":         {secrets: url, present: "URL=postgres://ann:new@db/runs", want: "URL=postgres://ann:new@db/runs"},
+		"another database":    {secrets: url, present: "URL=postgres://ann:new@db/real", wantError: `another value of "URL"`},
 	} {
-		if got := strings.Join(slices.Concat(e.common, e.own[id]), " "); got != want {
-			t.Errorf("job %s: got %q, want %q", id, got, want)
+		orders := []*waiter.Order{{Environment: &waiter.Environment{Secrets: checksums(c.secrets)}}}
+		if c.sibling != "" {
+			orders = append(orders, &waiter.Order{Environment: &waiter.Environment{Secrets: checksums(c.sibling)}})
+		}
+		own := &waiter.Variables{Values: waiter.ValuesOf(strings.Fields(c.values)), Secrets: checksums(c.secrets)}
+		got, err := newRestorer(strings.Fields(c.present), strings.Fields(c.flag), orders).restore(orders[0], own)
+		if (err != nil) != (c.wantError != "") || !strings.Contains(fmt.Sprint(err), c.wantError) || !maps.Equal(got, waiter.ValuesOf(strings.Fields(c.want))) {
+			t.Errorf("%s: got %q and the error %v, want %q and the error %q", name, got, err, c.want, c.wantError)
 		}
 	}
-	messages := strings.Join(e.messages(nil), "\n")
-	for _, want := range []string{
-		`differ in "DEBUG", "LR", so each`, `differ in "TOKENIZER", but`, `variables of "released" are not kept`,
-		`which changes "DATA", "DEBUG", "LR", and which lacks "GONE", "OLD". If`,
-	} {
-		if !strings.Contains(messages, want) {
-			t.Errorf("got %q, want it to have %q", messages, want)
+}
+
+func TestRetryIsRefusedIfTheVariablesAreUnknown(t *testing.T) {
+	if _, err := newRestorer(nil, nil, nil).restore(new(waiter.Order), nil); err == nil || !strings.Contains(err.Error(), "--env ALL") {
+		t.Errorf("got the error %v, want one that names --env ALL", err)
+	}
+}
+
+// The order has the password of DB_PASS, and only a checksum of MAX_TOKENS.
+func TestOrderOfAnEarlierReleaseIsRetried(t *testing.T) {
+	o := waiter.OrdersIn("../waiter/testdata/format-2").Find(&wire.Job{ID: "fad684f9", Log: "log"})
+	if o == nil {
+		t.Fatal("got no order, want the ended one")
+	}
+	restore := func(present string) (map[string]string, error) {
+		return newRestorer(strings.Fields(present), nil, []*waiter.Order{o}).restore(o, new(waiter.VariableReader).Read(o))
+	}
+	got, err := restore("MAX_TOKENS=128 HF_TOKEN=new PGPASSWORD=new LR=1")
+	for name, want := range waiter.ValuesOf(strings.Fields("MAX_TOKENS=128 HF_TOKEN=new PGPASSWORD=new LR=0.003 DB_PASS=first")) {
+		if err != nil || got[name] != want {
+			t.Errorf("%s: got %q and the error %v, want %q", name, got[name], err, want)
 		}
+	}
+	if _, err := restore("MAX_TOKENS=512 HF_TOKEN=new PGPASSWORD=new"); err == nil {
+		t.Error("got no error for another value of MAX_TOKENS, want one")
 	}
 }

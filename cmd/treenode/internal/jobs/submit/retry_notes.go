@@ -18,17 +18,16 @@ import (
 
 // Notes returns the messages to print once the jobs are accepted. It must be called before they are sent.
 func (r *Retry) Notes(ctx context.Context) (notes []string) {
-	if slices.ContainsFunc(r.old, func(o *waiter.Order) bool { return o.ScriptFile != "" }) {
-		notes = append(notes, "warning: a retry runs the script that was stored at the first submission, not the present file. "+
-			"If you have corrected the script, cancel the retry, and submit the file again: treenode submit FLAGS <FILE")
+	if slices.ContainsFunc(r.old, func(o *waiter.Order) bool { return o.ScriptFile != "" && len(o.Job.ScriptSource) == 0 }) {
+		notes = append(notes, "a retry runs the script that was stored at the first submission, because that came from no file")
 	}
 	if r.Changes.For == nil {
 		notes = append(notes, r.timeoutNotes()...)
 	}
 	if len(r.ignored) > 0 {
 		slices.Sort(r.ignored)
-		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s, or for newer jobs of that name. "+
-			"If it needs their results, cancel it, and submit it again with --after", phrase.SomeOf(slices.Compact(r.ignored))))
+		notes = append(notes, fmt.Sprintf("warning: the retry does not wait for the dismissed predecessor %s. "+
+			"If it needs that job's results, cancel it, and submit it again with --after", phrase.SomeOf(slices.Compact(r.ignored))))
 	}
 	switch refs, err := r.canceledSuccessors(ctx); {
 	case err != nil:

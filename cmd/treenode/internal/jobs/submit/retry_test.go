@@ -65,21 +65,20 @@ func TestRetryWithItsFirstCopyGetsThePredecessorsResults(t *testing.T) {
 	}
 }
 
-// The first attempt's variables distinguish the jobs of a loop, however often each is retried.
-func TestEachRetryRemembersTheFirstEnvironment(t *testing.T) {
+// The first attempt's secrets distinguish the jobs of a loop, however often each is retried.
+func TestEachRetryRemembersTheFirstSecretsAndTheUmask(t *testing.T) {
 	o := new(waiter.Order)
-	o.Job = order.Job{ID: "0000000a", Dir: []byte(t.TempDir()), Args: [][]byte{[]byte("train")}}
-	o.Environment = &waiter.Environment{File: "first"}
+	o.Job = order.Job{ID: "0000000a", Dir: []byte(t.TempDir()), Args: [][]byte{[]byte("train")}, Umask: 0o077}
+	o.Environment = &waiter.Environment{Secrets: map[string]string{"KEY": "first"}}
 	for _, id := range []string{"0000000b", "0000000c"} {
 		r := newRetryOf(o, wire.Job{})
-		r.environment = new(retryEnvironment)
 		if err := r.Fill([]string{id}); err != nil {
 			t.Fatal(err)
 		}
 		o = r.Orders[0]
-		o.Environment = &waiter.Environment{File: id} // the waiter stores the present environment
-		if got := o.FirstAttemptEnvironment(); got == nil || got.File != "first" {
-			t.Errorf("retry %s: got the first environment %+v, want that of job 0000000a", id, got)
+		o.Environment = &waiter.Environment{Secrets: map[string]string{"KEY": id}} // the waiter stores the present secrets
+		if got := o.FirstSecrets()["KEY"]; got != "first" || o.Job.Umask != 0o077 {
+			t.Errorf("retry %s: got the checksum %q and the umask %o, want those of job 0000000a", id, got, o.Job.Umask)
 		}
 	}
 }

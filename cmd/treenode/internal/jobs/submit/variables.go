@@ -25,7 +25,7 @@ var incidentalVariable = lazyregexp.New(`^(` +
 	// Terminals and editors.
 	`(COLOR)?TERM|COLORFGBG|TERMCAP|TERMINFO(_DIRS)?|LINES|COLUMNS|TTY|WINDOW(ID|PATH)|TERM_(PROGRAM.*|SESSION_ID)|SHELL_SESSION_ID|ZELLIJ.*|` +
 	`(TMUX|BYOBU|VTE|KITTY|ALACRITTY|WEZTERM|KONSOLE|GNOME_TERMINAL|ITERM|GHOSTTY|TERMINATOR|TILIX)_.*|WT_(SESSION|PROFILE_ID)|WSL_INTEROP|` +
-	`BROWSER|.*ASKPASS|NVIM|CURSOR_TRACE_ID|JPY_(PARENT_PID|SESSION_NAME)|` +
+	`BROWSER|.*ASKPASS|NVIM|CURSOR_TRACE_ID|JPY_(PARENT_PID|SESSION_NAME|API_TOKEN)|JUPYTER(HUB_API)?_TOKEN|` +
 	// Logins and desktops.
 	`MAIL|MOTD_SHOWN|LC_.*|SUDO_.*|XDG_(DATA_DIRS|CONFIG_DIRS|CURRENT_DESKTOP|MENU_PREFIX|ACTIVATION_TOKEN)|SESSION_MANAGER|DESKTOP_STARTUP_ID|` +
 	`SYSTEMD_EXEC_PID|MANAGERPID|MEMORY_PRESSURE_.*|` +
@@ -37,17 +37,19 @@ var incidentalVariable = lazyregexp.New(`^(` +
 // of games, and a remote editor's terminals add a directory that changes with each update of the editor.
 var incidentalDir = lazyregexp.New(`^/usr(/local)?/games$|/\.(vscode|cursor)-server(-insiders)?/`)
 
-// differingVariables returns the names, in any order, that have different values in two environments or are in only one.
-// It leaves out the incidental ones.
-func differingVariables(a, b waiter.Variables) (names []string) {
-	for name, value := range a {
-		if other, ok := b[name]; !ok || !sameValue(name, value, other) {
+// differingVariables returns the names, in any order, that have different values in a job and in the present environment, or
+// are in only one. It leaves out the incidental ones.
+func differingVariables(job *waiter.Variables, present map[string]string) (names []string) {
+	for name, value := range present {
+		if own, ok := job.Values[name]; (!ok || !sameValue(name, own, value)) && !job.MatchesSecret(name, value) {
 			names = append(names, name)
 		}
 	}
-	for name := range b {
-		if _, ok := a[name]; !ok {
-			names = append(names, name)
+	for _, own := range []map[string]string{job.Values, job.Secrets} {
+		for name := range own {
+			if _, ok := present[name]; !ok {
+				names = append(names, name)
+			}
 		}
 	}
 	return slices.DeleteFunc(names, incidentalVariable.MatchString)

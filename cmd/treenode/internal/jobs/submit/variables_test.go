@@ -20,7 +20,7 @@ func TestDifferingVariables(t *testing.T) {
 		{"PATH=/a:/bin", "PATH=/bin:/a", "PATH"},
 		{"TOKENIZER=bert api_key=1", "TOKENIZER=gpt api_key=1", "TOKENIZER"},
 	} {
-		got := differingVariables(waiter.VariablesOf(strings.Fields(c.a)), waiter.VariablesOf(strings.Fields(c.b)))
+		got := differingVariables(&waiter.Variables{Values: waiter.ValuesOf(strings.Fields(c.a))}, waiter.ValuesOf(strings.Fields(c.b)))
 		slices.Sort(got)
 		if !slices.Equal(got, strings.Fields(c.want)) {
 			t.Errorf("%q and %q: got %q, want %q", c.a, c.b, got, c.want)

@@ -137,6 +137,9 @@ func (d Dir) find(id string) *Order {
 	return nil
 }
 
+// FileName returns the name of the waiter's file with the given content.
+func FileName(content []byte) string { return digest(content) }
+
 // ReadFile returns one of the files of an order from Orders.Find.
 func (o *Order) ReadFile(name string) ([]byte, error) { return os.ReadFile(o.dir.path(filesDir, name)) }
 
@@ -146,10 +149,11 @@ func (o *Order) files() []string {
 	if o.Job.Copy != nil {
 		names = append(names, o.Job.Copy.Digest)
 	}
-	for _, e := range []*Environment{o.Environment, o.FirstEnvironment} {
-		if e != nil {
-			names = append(names, e.File)
-		}
+	if o.Job.Shell != nil {
+		names = append(names, o.Job.Shell.File)
+	}
+	if o.Environment != nil {
+		names = append(names, o.Environment.File)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

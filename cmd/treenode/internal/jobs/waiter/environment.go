@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 )
 
 // This file stores the environments of orders, so that many orders share one copy.
@@ -35,7 +37,7 @@ type Environment struct {
 	// Changed has the settings that replace those in File, or are added to them.
 	Changed [][]byte `json:"Changed,omitempty"`
 	// Secrets has the checksums of the other variables.
-	Secrets Variables `json:"Secrets,omitempty"`
+	Secrets map[string]string `json:"Secrets,omitempty"`
 }
 
 // environmentFile is the File of an Environment.
@@ -93,11 +95,23 @@ func nameOf(setting string) string {
 	return name
 }
 
-// splitSecrets returns the sorted settings that may be in an Environment, and the others. PWD is among the others,
-// because it follows from the job's directory.
+// splitDerived separates the settings that follow from the order's directory and values. They are in no Environment.
+func (o *Order) splitDerived(env [][]byte) (given, derived [][]byte) {
+	ofSweep := sweep.Settings(o.Values)
+	for _, setting := range env {
+		if bytes.HasPrefix(setting, []byte("PWD=")) || slices.ContainsFunc(ofSweep, func(s []byte) bool { return bytes.Equal(s, setting) }) {
+			derived = append(derived, setting)
+		} else {
+			given = append(given, setting)
+		}
+	}
+	return given, derived
+}
+
+// splitSecrets returns the sorted settings that may be in an Environment, and the others.
 func splitSecrets(env [][]byte) (kept, others []string) {
 	for _, setting := range dispatch.Convert[string](env) {
-		if name := nameOf(setting); IsSecret(name) || name == "PWD" {
+		if name, value, _ := strings.Cut(setting, "="); isSecret(name, value) {
 			others = append(others, setting)
 		} else {
 			kept = append(kept, setting)
@@ -118,13 +132,18 @@ func (s *Submission) shareEnvironment(previous *environmentFile) *environmentFil
 		file = newEnvironmentFile(kept)
 	}
 	s.AddFile(file.content)
-	checksums := VariablesOf(secrets)
+	checksums := checksumsOf(secrets)
 	keptBytes, secretBytes := dispatch.Convert[[]byte](kept), dispatch.Convert[[]byte](secrets)
 	for _, o := range s.Orders {
-		ownKept, ownOthers := splitSecrets(o.Job.Env)
+		given, derived := o.splitDerived(o.Job.Env)
+		ownKept, ownSecrets := splitSecrets(given)
 		own := dispatch.Convert[[]byte](ownKept)
 		o.Environment = &Environment{File: file.name, Changed: slices.Concat(changed, own), Secrets: checksums}
-		o.Job.Env = slices.Concat(keptBytes, own, secretBytes, dispatch.Convert[[]byte](ownOthers))
+		if len(ownSecrets) > 0 {
+			o.Environment.Secrets = checksumsOf(ownSecrets)
+			maps.Copy(o.Environment.Secrets, checksums)
+		}
+		o.Job.Env = slices.Concat(keptBytes, own, secretBytes, dispatch.Convert[[]byte](ownSecrets), derived)
 		o.numShared = len(kept) + len(own)
 	}
 	return file
@@ -176,21 +195,14 @@ func (d Dir) loadEnvironment(o *Order) error {
 }
 
 // keepEnvironment gives an order of an earlier release an Environment, before the order loses Job.Env. If the Environment
-// cannot be stored, the order keeps only the names of its variables.
+// cannot be stored, the variables stay unknown.
 func (d store) keepEnvironment(o *Order) {
 	if o.Environment != nil || len(o.Job.Env) == 0 {
 		return
 	}
-	submitted := slices.DeleteFunc(slices.Clone(o.Job.Env), func(setting []byte) bool {
-		isOfSweep := len(o.Values) > 0 && bytes.HasPrefix(setting, []byte(envPrefix+"EACH_"))
-		return isOfSweep || bytes.HasPrefix(setting, []byte("PWD="))
-	})
-	kept, secrets := splitSecrets(submitted)
+	given, _ := o.splitDerived(o.Job.Env)
+	kept, secrets := splitSecrets(given)
 	if file := newEnvironmentFile(kept); d.writeFile(file.name, file.content) == nil {
-		o.Environment = &Environment{File: file.name, Secrets: VariablesOf(secrets)}
-	} else if o.RetryOf == "" {
-		for _, setting := range submitted {
-			o.Variables = append(o.Variables, nameOf(string(setting)))
-		}
+		o.Environment = &Environment{File: file.name, Secrets: checksumsOf(secrets)}
 	}
 }

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 )
 
 var largeSetting = "LARGE=" + strings.Repeat("x", 2*maxChangedBytes)
@@ -21,6 +23,7 @@ var largeSetting = "LARGE=" + strings.Repeat("x", 2*maxChangedBytes)
 func storeWith(t *testing.T, s *server, n int, env ...string) *Order {
 	t.Helper()
 	o := newOrder(s, n, 1)
+	o.Values = []order.Value{{Name: "N", Text: []byte("1")}}
 	o.Job.Env = [][]byte{[]byte("TREENODE_EACH_N=1"), []byte("PWD=/work")}
 	submission := Submission{Orders: []*Order{o}, Env: dispatch.Convert[[]byte](env)}
 	s.environment.Store(submission.shareEnvironment(s.environment.Load()))
@@ -79,13 +82,14 @@ func TestLoopSharesOneEnvironment(t *testing.T) {
 		t.Errorf("got the order %v, %v; want one that is smaller than its environment", info, err)
 	}
 	o := storeWith(t, s, len(envs), "LR=3")
-	if got := new(VariableReader).Read(s.dir.find(o.Job.ID), o.Environment); !maps.Equal(got, Variables{"LR": "3"}) {
+	if got := new(VariableReader).Read(s.dir.find(o.Job.ID)); !maps.Equal(got.Values, map[string]string{"LR": "3"}) {
 		t.Errorf("got %.20q, want none of the variables of earlier jobs", got)
 	}
 }
 
 func TestEndedOrderKeepsValuesThatAreNotSecret(t *testing.T) {
-	env := []string{"LR=0.1", "HF_TOKEN=hidden", "api_key=hidden", "My_Secret=hidden", "PGPASSWORD=hidden", "OS_USERNAME=hidden", "TREENODE_FOR=hidden"}
+	env := []string{"LR=0.1", "HF_TOKEN=hidden", "api_key=hidden", "My_Secret=hidden", "PGPASSWORD=hidden", "OS_USERNAME=hidden", "TREENODE_FOR=hidden",
+		"DATABASE_URL=postgres://ann:hidden@db/runs", "DB_PASS=hidden"}
 	for _, isReleased := range []bool{false, true} {
 		t.Run(fmt.Sprint("of an earlier release: ", isReleased), func(t *testing.T) {
 			s := newTestServer(t)
@@ -96,7 +100,7 @@ func TestEndedOrderKeepsValuesThatAreNotSecret(t *testing.T) {
 			}
 			s.dir.retire(*o)
 			ended := s.dir.find(o.Job.ID)
-			if got, want := new(VariableReader).Read(ended, ended.Environment), VariablesOf(env); !maps.Equal(got, want) || got["LR"] != "0.1" {
+			if got, want := new(VariableReader).Read(ended), (&Variables{ValuesOf(env[:1]), checksumsOf(env[1:])}); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 			if all := contentOf(t, s.dir.Dir); bytes.Contains(all, []byte("hidden")) || ended.Job.Env != nil || len(ended.Environment.Changed) > 0 {
@@ -144,17 +148,39 @@ func TestVariablesOfOneOrderDoNotReachAnother(t *testing.T) {
 	var reader VariableReader
 	for n, env := range [][]string{{"LR=1"}, {"LR=2", "A=1", "B=1", "HF_TOKEN=x"}, {"LR=1"}, {"OTHER=1"}} {
 		o := s.dir.find(storeWith(t, s, n, env...).Job.ID)
-		if got, want := reader.Read(o, o.FirstAttemptEnvironment()), VariablesOf(env); !maps.Equal(got, want) {
+		kept, secrets := splitSecrets(dispatch.Convert[[]byte](env))
+		if got, want := reader.Read(o), (Variables{ValuesOf(kept), checksumsOf(secrets)}); !maps.Equal(got.Values, want.Values) || !maps.Equal(got.Secrets, want.Secrets) {
 			t.Errorf("job %d: got %q, want %q", n, got, want)
 		}
 	}
 }
 
-func TestChecksumsTellKeysApartButNotPasswords(t *testing.T) {
-	for name, differ := range map[string]bool{"HF_TOKEN": true, "PGPASSWORD": false, "db_password": false} {
-		first, second := VariablesOf([]string{name + "=a"}), VariablesOf([]string{name + "=b"})
-		if maps.Equal(first, second) == differ {
-			t.Errorf("got %q and %q for two values, want them to differ: %t", first, second, differ)
+// The jobs of one retry may each have their own secrets.
+func TestOwnSecretOfAnOrderIsKnownByItsChecksum(t *testing.T) {
+	s := newTestServer(t)
+	o := newOrder(s, 1, 1)
+	o.Job.Env = [][]byte{[]byte("SORT_KEY=loss")}
+	submission := Submission{Orders: []*Order{o}, Env: [][]byte{[]byte("HF_TOKEN=hidden")}}
+	submission.shareEnvironment(nil)
+	if want := checksumsOf([]string{"SORT_KEY=loss", "HF_TOKEN=hidden"}); !maps.Equal(o.Environment.Secrets, want) {
+		t.Errorf("got the checksums %q, want %q", o.Environment.Secrets, want)
+	}
+}
+
+// A release that judged variables only by their names has written these files, so never edit them.
+func TestOrderOfFormat2StartsWithItsEnvironment(t *testing.T) {
+	d := Dir("testdata/format-2")
+	o, err := d.load("f6070b5d")
+	if err == nil {
+		err = d.loadEnvironment(o)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := dispatch.Convert[string](o.Job.Env)
+	for _, want := range []string{"LR=0.003", "MAX_TOKENS=128", "DB_PASS=first", "HF_TOKEN=first", "PGPASSWORD=first"} {
+		if !slices.Contains(env, want) {
+			t.Errorf("got the environment %q, want %s in it", env, want)
 		}
 	}
 }

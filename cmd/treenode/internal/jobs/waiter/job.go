@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -106,6 +105,9 @@ func (s *server) newFleet(ctx context.Context, o *Order, c *client.Client) *disp
 	}
 	if o.ScriptFile != "" {
 		f.Script = s.dir.path(filesDir, o.ScriptFile)
+	}
+	if o.Job.Shell != nil {
+		f.ShellScript = s.dir.path(filesDir, o.Job.Shell.File)
 	}
 	if o.Job.Copy != nil {
 		f.Archive = s.dir.path(filesDir, o.Job.Copy.Digest)
@@ -229,9 +231,9 @@ func (j *waitingJob) logOffer(machine string) {
 	defer dispatch.UseFiles(j.Area)()
 	log := dispatch.Log(j.Job.Log)
 	_ = log.Create(false) // the user may have removed it; the machine declines the job if this fails
+	j.Scripts = j.liveScripts()
 	for i, s := range j.Scripts {
 		if version := versionOf(string(s.Path)); version != s.Version {
-			j.Scripts = slices.Clone(j.Scripts) // the entry shares the slice
 			j.Scripts[i].Version = version
 			_ = log.Printf("warning: %s has changed since the job was submitted; the job runs it as it is now", s.Path)
 		}

@@ -37,7 +37,7 @@ type Order struct {
 	// Area is the result of dispatch.AreaOf for the job's directory.
 	Area    string   `json:"Area"`
 	Scripts []Script `json:"Scripts"`
-	// FirstEnvironment is Environment of the first attempt. It is nil unless "treenode retry" has submitted the job.
+	// FirstEnvironment has the Secrets of the first attempt. It is nil unless "treenode retry" has submitted the job.
 	FirstEnvironment *Environment `json:"FirstEnvironment,omitempty"`
 
 	// The waiter sets the other fields, and Recorded.

@@ -15,7 +15,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 )
 
-// This file notices that a job's program or script has changed while the job waited. Only --copy prevents that.
+// This file notices that a job's program or script has changed while the job waited. That matters unless the job has a copy
+// of the project, or the file is its stored shell script.
 
 // maxHashedBytes is the size above which a file's size and time stand for its content.
 const maxHashedBytes = 1 << 20
@@ -57,6 +58,12 @@ func (v Versions) ScriptsOf(o *order.Job) (scripts []Script) {
 		}
 	}
 	return scripts
+}
+
+// liveScripts returns a new list of the Scripts that the job reads at its start. Scripts also has the stored shell script, which a
+// waiter of an earlier release would not use.
+func (o *Order) liveScripts() []Script {
+	return slices.DeleteFunc(slices.Clone(o.Scripts), func(s Script) bool { return o.Job.Shell != nil && bytes.Equal(s.Path, o.Job.Shell.Path) })
 }
 
 // versionOf returns "" for a file that cannot be read.

@@ -79,7 +79,7 @@ func entryOf(o *Order) *entry {
 	question, _ := json.Marshal(o.Request.Question)
 	machines, _ := json.Marshal(o.Machines)
 	e := &entry{
-		id: o.Job.ID, submitted: o.Submitted, account: o.Connection.key() + o.Request.User, scripts: o.Scripts,
+		id: o.Job.ID, submitted: o.Submitted, account: o.Connection.key() + o.Request.User, scripts: o.liveScripts(),
 		deferred: o.isGated() && o.Queued.IsZero(), name: o.Request.Name, afterFile: o.AfterFile, maxRunning: o.MaxRunning, files: o.files(),
 		part: int64(o.Job.Part), partRuns: o.Started,
 	}

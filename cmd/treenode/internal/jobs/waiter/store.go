@@ -160,7 +160,8 @@ func (d store) retire(o Order) {
 	defer dispatch.UseFiles(d.path())()
 	d.keepEnvironment(&o)
 	o.Format = o.formatFrom(orderFormat) // no waiter starts an ended order, so earlier releases may read it
-	o.Job.Env, o.Connection.Env = nil, nil
+	o.Job.Env = nil
+	o.Connection.Env, o.Connection.Flags = nil, nil
 	o.Request.Ticket = ""
 	o.Offer = nil
 	name := o.Job.ID + orderSuffix
@@ -191,31 +192,4 @@ func (d store) checkWritable() error {
 	path := d.path(jobid.New() + orderSuffix + ".new")
 	defer d.disk.Remove(path) //nolint:errcheck // a new waiter removes it too
 	return d.disk.Write(path, make([]byte, orderBytes))
-}
-
-// prune removes old ended orders, and old files that are not in use. It reads their directories at most once a day, and then
-// repeats what has failed.
-func (d store) prune(inUse func() map[string]bool) {
-	stamp := d.path(endedDir, "pruned")
-	if info, err := os.Stat(stamp); err == nil && time.Since(info.ModTime()).Abs() < 24*time.Hour {
-		return
-	}
-	used := inUse()
-	for _, sub := range []string{endedDir, filesDir, unreportedDir} {
-		entries, _ := os.ReadDir(d.path(sub))
-		for _, e := range entries {
-			if !used[e.Name()] {
-				d.removeIfOld(d.path(sub, e.Name()))
-			}
-		}
-	}
-	_ = d.disk.Write(stamp, nil)
-}
-
-func (d store) removeIfOld(path string) {
-	filesMu.Lock()
-	defer filesMu.Unlock()
-	if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > keepEnded {
-		_ = d.disk.Remove(path)
-	}
 }

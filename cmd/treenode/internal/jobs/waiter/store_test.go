@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
 )
 
@@ -18,9 +19,9 @@ func TestOldFilesOfAJobAreKept(t *testing.T) {
 			s := newTestServer(t)
 			o := newOrder(s, 1, 1)
 			o.AfterFile, o.ResultsFile, o.ScriptFile = "after", "results", "script"
-			o.Environment, o.FirstEnvironment = &Environment{File: "environment"}, &Environment{File: "first"}
+			o.Environment, o.Job.Shell = &Environment{File: "environment"}, &order.ShellScript{File: "shell"}
 			o.Job.Copy = &projectcopy.Copy{Digest: "archive"}
-			needed := []string{"after", "archive", "environment", "first", "results", "script"}
+			needed := []string{"after", "archive", "environment", "results", "script", "shell"}
 			for _, name := range append(needed, "unused") {
 				path := s.dir.path(filesDir, name)
 				writeFile(t, path, "")

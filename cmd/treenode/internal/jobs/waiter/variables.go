@@ -1,65 +1,56 @@
 package waiter
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"maps"
 	"strings"
 )
 
-// This file decides what an ended order keeps of its variables, and reads the kept variables.
+// This file reads what an ended order has kept of its variables.
 
 // maxCachedEnvironments limits the files that a VariableReader keeps in memory.
 const maxCachedEnvironments = 64
 
-// envPrefix begins the names of treenode's own variables.
-const envPrefix = "TREENODE_"
-
-// Variables maps the names in an environment to their values, or to checksums if IsSecret is true for the name.
-type Variables map[string]string
-
-// IsSecret reports whether the value of a variable must leave the disk when its job no longer waits.
-func IsSecret(name string) bool {
-	name = strings.ToUpper(name)
-	for _, word := range []string{"TOKEN", "KEY", "SECRET", "PASSWORD"} {
-		if strings.Contains(name, word) {
-			return true
-		}
-	}
-	return strings.HasPrefix(name, envPrefix) || strings.HasPrefix(name, "OS_")
+// Variables is what an order has kept of an environment.
+type Variables struct {
+	// Values has the variables whose values are known. Secrets has the checksums of the others.
+	Values, Secrets map[string]string
 }
 
-// checksum tells the values of a variable such as TOKENIZER apart. Its 16 bits are of no help in finding a random key.
-// They would help in guessing a password, so all passwords have the same checksum.
-func checksum(name, value string) string {
-	if strings.Contains(strings.ToUpper(name), "PASSWORD") {
-		return ""
-	}
-	return fmt.Sprintf("%.2x", sha256.Sum256([]byte(name+"="+value)))
-}
-
-// VariablesOf returns what an ended order would keep of an environment.
-func VariablesOf(env []string) Variables {
-	variables := make(Variables, len(env))
+// ValuesOf returns the values of settings by their names.
+func ValuesOf(env []string) map[string]string {
+	values := make(map[string]string, len(env))
 	for _, setting := range env {
 		name, value, _ := strings.Cut(setting, "=")
-		if IsSecret(name) {
-			value = checksum(name, value)
-		}
-		variables[name] = value
+		values[name] = value
 	}
-	return variables
+	return values
+}
+
+// checksumsOf returns Environment.Secrets for secret settings.
+func checksumsOf(secrets []string) map[string]string {
+	checksums := ValuesOf(secrets)
+	for name, value := range checksums {
+		checksums[name] = keptChecksum(name, value)
+	}
+	return checksums
+}
+
+// MatchesSecret reports whether a secret variable may have had the given value. Any password matches.
+func (v *Variables) MatchesSecret(name, value string) bool {
+	kept, ok := v.Secrets[name]
+	return ok && (kept == "" || kept == checksum(name, value))
 }
 
 // VariableReader reads the variables of orders from Orders.Find. It reads a file that they share only once. The zero
 // value is ready to use.
 type VariableReader struct {
-	byFile map[string]Variables
+	byFile map[string]map[string]string
 }
 
-// Read returns the variables of an order's Environment or FirstAttemptEnvironment, without PWD and those of --each. It
-// returns nil if they are unknown, because an earlier release has ended the order, or their file cannot be read.
-func (r *VariableReader) Read(o *Order, e *Environment) Variables {
+// Read returns the variables of an order, without PWD and those of --each. It returns nil if they are unknown, because an
+// earlier release has ended the order, or their file cannot be read.
+func (r *VariableReader) Read(o *Order) *Variables {
+	e := o.Environment
 	if e == nil {
 		return nil
 	}
@@ -69,24 +60,24 @@ func (r *VariableReader) Read(o *Order, e *Environment) Variables {
 			return nil
 		}
 		if r.byFile == nil || len(r.byFile) == maxCachedEnvironments {
-			r.byFile = map[string]Variables{}
+			r.byFile = map[string]map[string]string{}
 		}
-		r.byFile[e.File] = VariablesOf(settings)
+		r.byFile[e.File] = ValuesOf(settings)
 	}
-	variables := maps.Clone(r.byFile[e.File])
+	values := maps.Clone(r.byFile[e.File])
 	for _, setting := range e.Changed {
 		name, value, _ := strings.Cut(string(setting), "=")
-		variables[name] = value
+		values[name] = value
 	}
-	maps.Copy(variables, e.Secrets)
-	return variables
+	return &Variables{Values: values, Secrets: e.Secrets}
 }
 
-// FirstAttemptEnvironment returns the environment with which the job was submitted before any "treenode retry", or nil
-// if that is unknown.
-func (o *Order) FirstAttemptEnvironment() *Environment {
-	if o.FirstNeeds != nil {
-		return o.FirstEnvironment
+// FirstSecrets returns the checksums of the secrets with which the job was submitted, before any "treenode retry".
+func (o *Order) FirstSecrets() map[string]string {
+	for _, e := range []*Environment{o.FirstEnvironment, o.Environment} {
+		if e != nil {
+			return e.Secrets
+		}
 	}
-	return o.Environment
+	return nil
 }

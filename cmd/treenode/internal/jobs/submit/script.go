@@ -1,0 +1,78 @@
+package submit
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+)
+
+// This file stores the shell script that a job's command names, so that the job runs it as it was submitted.
+
+// scriptKey identifies the use of a file by the jobs of a batch.
+type scriptKey struct {
+	path      string
+	isProgram bool
+}
+
+// storeShellScript stores the present content of a job's shell script, unless the job has a stored script already, or
+// its copy of the project has the file. The job's Needs must be set.
+func (b *Batch) storeShellScript(o *waiter.Order) {
+	job := &o.Job
+	if job.Shell == nil && o.ScriptFile == "" {
+		job.Shell = b.findShellScript(job)
+	}
+	if s := job.Shell; s != nil && s.Script == 0 {
+		// A machine needs the file only as a sign that it has the script's neighbours. It has those in the job's directory anyway.
+		isElsewhere := filepath.IsAbs(string(job.Args[0])) || !bytes.ContainsRune(job.Args[0], '/')
+		program := &job.Needs.Programs[0]
+		program.Copied = program.Copied || !isElsewhere || !jobscript.UsesOwnDirectory(b.Files[s.File])
+		if len(program.Path) == 0 { // the file has been removed since the first attempt
+			program.Path = s.Path
+		}
+	}
+}
+
+// findShellScript returns nil if a job has no shell script to store.
+func (b *Batch) findShellScript(job *order.Job) *order.ShellScript {
+	location, ok := jobscript.Locate(dispatch.Convert[string](job.Args))
+	if !ok {
+		return nil
+	}
+	name := string(job.Args[location.Script])
+	path := order.Join(string(job.Dir), name)
+	if location.IsProgram() {
+		path, _ = job.Needs.Find(name) // the check of the machines reports a file that cannot be run
+	}
+	if snapshot := b.snapshots[string(job.Dir)]; job.Copy != nil && (snapshot == nil || snapshot.HasFile(path)) {
+		return nil
+	}
+	key := scriptKey{path, location.IsProgram()}
+	file, isRead := b.shellScripts[key]
+	if !isRead {
+		if text := readScript(path); text != nil && location.CanStore(text) {
+			file = b.AddFile(text)
+		}
+		b.shellScripts[key] = file
+	}
+	if file == "" {
+		return nil
+	}
+	return &order.ShellScript{Location: location, Path: []byte(path), File: file}
+}
+
+// readScript returns nil for a file that is missing, empty, too large or not a regular file. An earlier job may still write it.
+func readScript(path string) []byte {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > jobscript.MaxBytes {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil || len(text) == 0 {
+		return nil
+	}
+	return text
+}

@@ -1,0 +1,32 @@
+package processes
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestShellScriptRunsAsItWasSubmitted(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	got := l.must(t, "work", `exec 2>&1; treenode cordon gpu-1; mkdir sub
+		for n in 1 2; do
+			printf '%s\n' '#!/bin/bash -e' "echo $n"'-$1-$0-$(dirname "$BASH_SOURCE") >>ran' >sub/job.sh; chmod +x sub/job.sh
+			treenode submit --gpus 1 --name s --each x=a,b -- sub/job.sh {x}
+		done
+		echo 'echo 3-$0 >>ran' >job.sh; treenode submit --gpus 1 --name s -- sh job.sh
+		echo 'echo edited >>ran' >job.sh; rm sub/job.sh
+		treenode uncordon gpu-1; treenode wait s; cat treenode-*.log`)
+	l.expectRan(t, "1-a-sub/job.sh-sub", "1-b-sub/job.sh-sub", "2-a-sub/job.sh-sub", "2-b-sub/job.sh-sub", "3-job.sh")
+	if strings.Contains(got, "has changed") {
+		t.Errorf("got %q, want no warning of a change", got)
+	}
+}
+
+func TestStoredShellScriptReachesAnotherMachine(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.addRemoteMachine(t)
+	l.must(t, "work", `treenode cordon gpu-2; echo 'echo old-$0 >>ran' >job.sh; treenode submit --gpus 1 --below gpu-2 --name s -- sh job.sh
+		echo 'echo new >>ran' >job.sh; treenode uncordon gpu-2; treenode wait s`)
+	l.expectRan(t, "old-job.sh")
+}
