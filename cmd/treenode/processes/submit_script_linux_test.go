@@ -74,3 +74,17 @@ func TestFileOnTheInputOfACommandIsRefused(t *testing.T) {
 	l.expectRejected(t, `echo data >../data; bash -c 'treenode submit --gpus 1 -- cat <../data; exit $?'`, 2, "would be ignored")
 	l.expectOutput(t, `bash -c 'treenode submit --gpus 1 --name s -- true; treenode wait s' <../data`, "warning: a job has no input")
 }
+
+func TestRetryChecksItsScriptUnlessOverridden(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 2)
+	l.must(t, "work", `echo 'export CUDA_VISIBLE_DEVICES=0; false' >selects.sh; echo false >job.sh
+		treenode submit --gpus 1 --name overridden --no-script-checks -- sh selects.sh
+		treenode submit --gpus 2 --name whole -- sh selects.sh
+		treenode submit --gpus 1 --name edited -- sh job.sh
+		! treenode wait overridden whole edited; echo 'cd $PBS_O_WORKDIR; false' >job.sh`)
+	l.expectOutput(t, `cd ..; treenode retry edited || echo "code $?"`, "line 1 of job.sh uses $PBS_O_WORKDIR", "--no-script-checks", "code 2")
+	l.expectOutput(t, `treenode retry whole --gpus 1 || echo "code $?"`, "line 1 of selects.sh changes", "code 2")
+	l.expectOutput(t, `treenode retry edited --no-script-checks; treenode retry overridden whole
+		! treenode wait overridden whole edited; treenode retry overridden whole edited`, "3 jobs are submitted again")
+}

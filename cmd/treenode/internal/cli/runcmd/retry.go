@@ -69,6 +69,7 @@ func NewRetry() *cobra.Command {
 		},
 	}
 	r.changes.addFlags(cmd)
+	addNoChecksFlag(cmd, &r.noChecks)
 	cmd.Flags().BoolVar(&r.options.NewCopy, copyFlag, false, "run from a new copy of the project as it is now (default: from the job's earlier copy, if it had one)")
 	cmd.Flags().StringSliceVar(&r.options.PresentVariables, "env", nil, "take the variables with these `names` from your environment, or unset them if it lacks them; ALL takes all")
 	cmd.Flags().StringVar((*string)(&r.options.Script), "script", "", "the `version` of a script that has changed: present or submitted (default: present, unless it was rewritten for another job)")
@@ -96,8 +97,9 @@ func checkRetryOptions(o *submit.RetryOptions) error {
 type retry struct {
 	*batch
 
-	options submit.RetryOptions
-	changes jobChanges
+	options  submit.RetryOptions
+	changes  jobChanges
+	noChecks bool
 }
 
 func (r *retry) run(ctx context.Context, refs []string) (err error) {
@@ -143,7 +145,13 @@ func (r *retry) run(ctx context.Context, refs []string) (err error) {
 		return fmt.Sprintf("%d jobs are submitted again: %s", len(r.Orders), strings.Join(parts, ", "))
 	}
 	notes := plan.Notes(ctx)
-	if err := r.send(ctx, len(plan.Records), plan.Fill); err != nil {
+	fill := func(ids []string) error {
+		if err := plan.Fill(ids); err != nil {
+			return err
+		}
+		return r.checkScripts(ctx)
+	}
+	if err := r.send(ctx, len(plan.Records), fill); err != nil {
 		return errors.Join(err, plan.Unusable)
 	}
 	for _, note := range notes {

@@ -3,6 +3,7 @@ package runcmd
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/enforce"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -22,7 +24,11 @@ import (
 
 // This file refuses a job for what package jobscript has found in its scripts.
 
-const noChecksFlag = "no-script-checks"
+const (
+	noChecksFlag = "no-script-checks"
+	// maxCheckedRetries limits the jobs of one "treenode retry" whose scripts are read.
+	maxCheckedRetries = 256
+)
 
 // addNoChecksFlag adds the flag that overrides all checks of scripts. No variable sets it, because jobs would inherit that.
 func addNoChecksFlag(cmd *cobra.Command, value *bool) {
@@ -49,8 +55,7 @@ func refuseScript(cmd *cobra.Command, refusal error) error {
 // lacksGPUs reports whether the flags describe a new claim without GPUs. A command of --anywhere keeps its caller's GPUs.
 func (o *claimFlags) lacksGPUs() bool {
 	request, err := o.request()
-	hasGPU := func(g wire.Group) bool { return devicelock.HasGPU(g.Resources) }
-	return err == nil && o.existing == "" && !o.anywhere && request.Question.Query == "" && !slices.ContainsFunc(request.Question.Groups, hasGPU)
+	return err == nil && o.existing == "" && !o.anywhere && submit.LacksGPUs(request.Question)
 }
 
 // checkSelections refuses a job whose script could use the GPU of another job. args are the job's command.
@@ -98,4 +103,27 @@ func placementOf(ctx context.Context, s *session.Session, flags *claimFlags, q w
 		p.GPUs += a.Resources[gpu.Class]
 	}
 	return p, err
+}
+
+// checkScripts refuses the retries as "treenode submit" would refuse new jobs, unless a job has --no-script-checks.
+func (r *retry) checkScripts(ctx context.Context) error {
+	var question wire.Question
+	var accepted []jobscript.Selection // for that question; the jobs of a sweep have the same
+	for i, o := range r.Orders {
+		o.NoScriptChecks = o.NoScriptChecks || r.noChecks
+		if o.NoScriptChecks || i >= maxCheckedRetries {
+			continue
+		}
+		report := r.CheckScripts(o)
+		err := refuseScript(r.session.Cmd, report.Refusal)
+		isAccepted := slices.Equal(report.Selections, accepted) && reflect.DeepEqual(o.Request.Question, question)
+		if err == nil && !isAccepted {
+			question, accepted = o.Request.Question, report.Selections
+			err = checkSelections(ctx, r.session, r.flags, question, dispatch.Convert[string](o.Job.Args), accepted)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot retry job %s: %w", o.RetryOf, err)
+		}
+	}
+	return nil
 }
