@@ -19,10 +19,7 @@ const (
 	// OneMachine takes everything from one machine, its ancestors and the providers
 	// shared with it. Several providers of the machine may supply a class together.
 	OneMachine
-	// OneMachineFirst is the value that older nodes forward for a request with only suffixed groups.
-	//
-	// Deprecated: It gives the same candidates as OneMachine. To span machines, set Request.InOne to Tree.
-	OneMachineFirst
+	_ // only nodes of 0.2.0-dev.15 forward this value; it gives the candidates of OneMachine
 )
 
 // Values of Request.InOne that are not traits.
