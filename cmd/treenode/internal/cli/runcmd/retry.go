@@ -31,13 +31,13 @@ func NewRetry() *cobra.Command {
 		Use:   "retry JOB...",
 		Short: "Submit the jobs that have not succeeded again",
 		Long: "Submit again the jobs that have failed, timed out or been canceled. A JOB is an ID, or a name, which selects all your jobs that have it.\n\n" +
-			"Each gets a new ID and your present environment, and keeps its name, flags, command and directory. It also keeps its own value of a variable in which the first attempts of its name differ. " +
-			"A script from standard input is the stored one. " +
+			"Each gets a new ID, and keeps its name, flags, command, directory and environment. Secrets are not kept, so it gets yours; the command fails if one is missing or does not fit. " +
+			"It runs a corrected script as it is now. " +
 			"Flags such as --for and --gpus replace the earlier values, also for later retries; no TREENODE_ variable does.\n\n" +
 			"A job that came after others waits for their retries. A job is retried only once. " +
 			"One that is lost, or whose start a restore has undone, is retried only by its ID, because it may have done its work. " +
 			"The command first waits for jobs that are being canceled, and fails if none of them ends for 30 seconds.",
-		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep --state timeout --for 12h\n  treenode retry lr-sweep plot --since 1d\n  treenode retry lr-sweep && treenode wait lr-sweep",
+		Example: "  treenode retry lr-sweep\n  treenode retry lr-sweep --state timeout --for 12h\n  treenode retry lr-sweep plot --since 1d\n  BATCH=16 treenode retry lr-sweep --env BATCH\n  treenode retry lr-sweep && treenode wait lr-sweep",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
@@ -73,7 +73,6 @@ func NewRetry() *cobra.Command {
 	cmd.Flags().BoolVar(&r.options.NewCopy, copyFlag, false, "run from a new copy of the project as it is now (default: from the job's earlier copy, if it had one)")
 	cmd.Flags().StringSliceVar(&r.options.PresentVariables, "env", nil, "take the variables with these `names` from your environment, or unset them if it lacks them; ALL takes all")
 	cmd.Flags().StringVar((*string)(&r.options.Script), "script", "", "the `version` of a script that has changed: present or submitted (default: present, unless it was rewritten for another job)")
-	cmd.Flags().Lookup("env").Hidden, cmd.Flags().Lookup("script").Hidden = true, true
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
 	cmdutil.AddStateFlag(cmd, &r.options.States, submit.RetriedStates)

@@ -19,9 +19,10 @@ const submitHelp = "Put a job into the queue, and return. When it is its turn on
 	"environment, umask and limits. You can log out meanwhile, and a reboot loses no\n" +
 	"waiting job. The command starts at most once. Without a command, submit keeps\n" +
 	"standard input as the job's script, and runs it with its #! line, or with sh.\n\n" +
-	"A job runs your files as they are at its start. With --copy, it runs a copy of\n" +
-	"the project as it is now, also on a machine that lacks the project. What git\n" +
-	"ignores is linked, results stay in the copy, and logs go to PROJECT.logs.\n\n" +
+	"A job runs its shell script as it is now, and other files as they are at its\n" +
+	"start. With --copy, it runs a copy of the project as it is now, also on a\n" +
+	"machine that lacks the project. What git ignores is linked, results stay in the\n" +
+	"copy, and logs go to PROJECT.logs.\n\n" +
 	"--attach stays in the foreground instead, as \"treenode run\" does, and has the\n" +
 	"same exit codes. The command gets your input, output and terminal, and is\n" +
 	"stopped when submit ends. Without a command, it is your shell.\n\n" +
