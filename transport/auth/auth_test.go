@@ -60,7 +60,7 @@ func TestNoAuthIgnoresStoredToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, header := range []string{token, token + ":lab", "ann:" + token, line, `"` + line + `"`, token[:len(token)-1], token + "a"} {
-		r := request("X-Auth-Token", header, "X-Roles", "reader")
+		r := request("X-Auth-Token", header)
 		id, err := NoAuth{Missing: Admin()}.Authenticate(r)
 		if want := *Admin(); err != nil || !reflect.DeepEqual(id, want) {
 			t.Errorf("%s, with Missing: got %+v, %v; want %+v", header, id, err, want)

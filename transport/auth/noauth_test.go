@@ -2,6 +2,7 @@ package auth
 
 import (
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -27,6 +28,23 @@ func TestNoAuthIgnoresSecrets(t *testing.T) {
 		r.Header.Set(TokenHeader, token)
 		if id, err := (NoAuth{Missing: Admin()}).Authenticate(r); err != nil || id.User != wantUser {
 			t.Errorf("token %q: got the user %q and the error %v, want %q", token, id.User, err, wantUser)
+		}
+	}
+}
+
+// A user whom a proxy has authenticated must not become the administrator through a name that looks like a secret.
+func TestNoAuthKeepsRolesOfSecretName(t *testing.T) {
+	const ofPrefixed, ofLong = "sha256-e911c7bbc525a308695718f66a3fe4b7", "sha256-635361c48bb9eab14198e76ea8ab7f1a"
+	for token, want := range map[string]Identity{
+		"tn_smith":                       {User: ofPrefixed, Project: ofPrefixed},
+		"tn_smith:vision":                {User: ofPrefixed, Project: "vision"},
+		"ann:" + strings.Repeat("a", 65): {User: "ann", Project: ofLong},
+		"ann:vision":                     {User: "ann", Project: "vision"},
+	} {
+		want.Roles, want.Method = []string{"reader"}, methodNoAuth
+		got, err := NoAuth{Missing: Admin()}.Authenticate(request(TokenHeader, token, "X-Roles", "reader"))
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("token %q: got %+v and the error %v, want %+v", token, got, err, want)
 		}
 	}
 }
