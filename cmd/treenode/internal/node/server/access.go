@@ -34,6 +34,27 @@ func checkUser(conn net.Conn) error {
 	return nil
 }
 
+// peerUserCheck returns the check of each connection to a peer port without TLS, or nil if the operator has chosen
+// to admit every Unix user. Authentication is no such choice: whoever can use that port can bypass it.
+func (c Config) peerUserCheck() func(net.Conn) error {
+	switch {
+	case c.ownUserOnly():
+		return checkUser
+	case c.Authenticated && !c.Insecure:
+		return checkPeerUser
+	}
+	return nil
+}
+
+// checkPeerUser is like checkUser, for the peer port of a node with authentication.
+func checkPeerUser(conn net.Conn) error {
+	if err := localuser.Check(conn); err != nil {
+		return fmt.Errorf("this node's peer port has no TLS, so it serves only the node's own Unix user and root; %w. "+
+			"Run all nodes as one user, or give them --peer-ca, --peer-cert and --peer-key", err)
+	}
+	return nil
+}
+
 // userListener marks the connections that checkUser refuses. It leaves them open, so that they can be told
 // why, and can use the health probes.
 type userListener struct{ net.Listener }

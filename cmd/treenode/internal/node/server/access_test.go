@@ -220,6 +220,21 @@ func TestDefaultNodeRefusesOtherUnixUsers(t *testing.T) {
 			}
 		})
 	}
+	t.Run("peer port with authentication", func(t *testing.T) {
+		for insecure, remedy := range map[bool]string{false: "--peer-cert", true: ""} {
+			var addr string
+			startOpen(t, func(c *Config) {
+				c.Auth, c.Authenticated, c.AuthByDefault, c.Insecure = auth.NoAuth{}, true, false, insecure
+				addr = c.PeerListen
+			})
+			if got := other.greetPeerPort(t, addr); !strings.Contains(got, remedy) || (got == "") != (remedy == "") {
+				t.Errorf("--insecure-listen=%t: got the rejection %q, want the remedy %q", insecure, got, remedy)
+			}
+			if got := (caller{}).greetPeerPort(t, addr); got != "" {
+				t.Errorf("--insecure-listen=%t: got the rejection %q for the node's own user, want none", insecure, got)
+			}
+		}
+	})
 	t.Run("TLS", func(t *testing.T) {
 		addr := startSecure(t, 1, func(c *Config) { c.AuthByDefault = true }).servers[0].listener.Addr().String()
 		for _, connection := range []string{"Connection: keep-alive", "Connection: close"} {
