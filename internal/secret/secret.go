@@ -27,6 +27,9 @@ var tokens = []form{
 	{"gAAAAA", lazyregexp.New(`gAAAAA[\w-]{80,}=*`)},                                // Keystone's Fernet token
 }
 
+// minTokenLength is the length of the shortest match of tokens.
+const minTokenLength = 37
+
 // others are the remaining secrets. The groups before and after match text that is not part of the secret.
 var others = []form{
 	// A token file's token that was made by hand.
@@ -41,6 +44,9 @@ var others = []form{
 
 // HasToken reports whether text contains a generated token or a login line. It is exact enough to reject a request.
 func HasToken(text string) bool {
+	if len(text) < minTokenLength { // every request is checked, and most names and paths are short
+		return false
+	}
 	return slices.ContainsFunc(tokens, func(f form) bool { return strings.Contains(text, f.marker) && f.pattern.MatchString(text) })
 }
 

@@ -24,23 +24,33 @@ type assignedName struct {
 func assignedNames(t wire.Txn) []assignedName {
 	var all []assignedName
 	for i, o := range t.Ops {
-		prefix := fmt.Sprintf("ops[%d].", i)
+		field := func(name string) string { return fmt.Sprintf("ops[%d].%s", i, name) } // most operations assign no name
 		switch {
 		case o.CreateProvider != nil:
-			all = append(all, assignedName{"provider", o.CreateProvider.UUID, o.CreateProvider.Name, prefix + "create_provider.name"})
+			all = append(all, assignedName{"provider", o.CreateProvider.UUID, o.CreateProvider.Name, field("create_provider.name")})
 		case o.RenameProvider != nil:
-			all = append(all, assignedName{"provider", o.RenameProvider.Provider, o.RenameProvider.Name, prefix + "rename_provider.name"})
+			all = append(all, assignedName{"provider", o.RenameProvider.Provider, o.RenameProvider.Name, field("rename_provider.name")})
 		case o.Populate != nil:
 			for j, p := range o.Populate.Providers {
-				all = append(all, assignedName{"provider", p.UUID, p.Name, prefix + fmt.Sprintf("populate.providers[%d].name", j)})
+				all = append(all, assignedName{"provider", p.UUID, p.Name, field(fmt.Sprintf("populate.providers[%d].name", j))})
 			}
 		case o.NameAggregate != nil:
-			all = append(all, assignedName{tree.OfAggregate.Noun(), o.NameAggregate.Aggregate, o.NameAggregate.Name, prefix + "name_aggregate.name"})
+			all = append(all, assignedName{tree.OfAggregate.Noun(), o.NameAggregate.Aggregate, o.NameAggregate.Name, field("name_aggregate.name")})
 		case o.NameConsumer != nil:
-			all = append(all, assignedName{tree.OfConsumer.Noun(), o.NameConsumer.Consumer, o.NameConsumer.Name, prefix + "name_consumer.name"})
+			all = append(all, assignedName{tree.OfConsumer.Noun(), o.NameConsumer.Consumer, o.NameConsumer.Name, field("name_consumer.name")})
 		}
 	}
 	return all
+}
+
+// refuseTokenNames rejects a transaction that assigns a token as a name, which every reader and the audit would see.
+func refuseTokenNames(t wire.Txn) error {
+	for _, assigned := range assignedNames(t) {
+		if err := rest.RefuseTokens(assigned.name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkConfusableNames rejects a transaction that assigns a name which looks like another name, if the
