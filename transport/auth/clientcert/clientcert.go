@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"sync/atomic"
 
 	"github.com/treenode/treenode/cluster/input/document"
+	"github.com/treenode/treenode/internal/reloader"
 	"github.com/treenode/treenode/transport/auth"
 )
 
@@ -27,9 +29,15 @@ const maxFileBytes = 1 << 20
 const peerScheme = "treenode"
 
 // Authenticator identifies clients by certificate and delegates all other requests to another
-// authenticator. Create one with Open. It is immutable and safe for concurrent use.
+// authenticator. Create one with Open. It is safe for concurrent use.
 type Authenticator struct {
-	next   auth.Authenticator
+	next     auth.Authenticator
+	users    atomic.Pointer[users]
+	reloader *reloader.Reloader
+}
+
+// users is the content of the file. It is immutable.
+type users struct {
 	byName map[string]auth.Identity
 	byURI  map[string]auth.Identity
 }
@@ -37,6 +45,33 @@ type Authenticator struct {
 // Open loads a YAML list of mappings from path. Requests that no certificate identifies go to next,
 // which may be nil. If an entry is invalid, the error names it.
 func Open(path string, next auth.Authenticator) (*Authenticator, error) {
+	a := &Authenticator{next: next}
+	use := func(text []byte) error {
+		u, err := parse(path, text)
+		if err == nil {
+			a.users.Store(u)
+		}
+		return err
+	}
+	r := &reloader.Reloader{Name: "client-certs", AccessFile: path, Revoke: func() error { return use(nil) }}
+	r.Read = func() (reloader.Version, error) {
+		text, err := readFile(path)
+		return reloader.Version{Content: text, Apply: func() error { return use(text) }}, err
+	}
+	if err := r.Load(); err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode().IsRegular() {
+		a.reloader = r
+	}
+	return a, nil
+}
+
+// Reloader returns the reloader of the file, whose Report the caller must set. It is nil for a pipe, which can be
+// read only once.
+func (a *Authenticator) Reloader() *reloader.Reloader { return a.reloader }
+
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -49,15 +84,10 @@ func Open(path string, next auth.Authenticator) (*Authenticator, error) {
 	if len(text) > maxFileBytes {
 		return nil, fmt.Errorf("%s is too large: the limit is %d bytes", path, maxFileBytes)
 	}
-	a, err := parse(path, text)
-	if err != nil {
-		return nil, err
-	}
-	a.next = next
-	return a, nil
+	return text, nil
 }
 
-func parse(path string, text []byte) (*Authenticator, error) {
+func parse(path string, text []byte) (*users, error) {
 	doc, err := document.Read(path, text)
 	if err != nil {
 		return nil, err
@@ -66,15 +96,15 @@ func parse(path string, text []byte) (*Authenticator, error) {
 	if err := doc.Into(&list); err != nil {
 		return nil, err
 	}
-	a := &Authenticator{byName: map[string]auth.Identity{}, byURI: map[string]auth.Identity{}}
+	all := &users{byName: map[string]auth.Identity{}, byURI: map[string]auth.Identity{}}
 	for _, item := range list {
 		var m Mapping
 		if err := item.Into(&m); err != nil {
 			return nil, err
 		}
-		index, name := a.byName, m.CommonName
+		index, name := all.byName, m.CommonName
 		if m.URI != "" {
-			index, name = a.byURI, m.URI
+			index, name = all.byURI, m.URI
 		}
 		_, duplicate := index[name]
 		switch {
@@ -91,13 +121,13 @@ func parse(path string, text []byte) (*Authenticator, error) {
 		}
 		index[name] = auth.Identity{User: m.User, Project: m.Project, Roles: m.Roles, System: m.System, Method: "certificate"}
 	}
-	return a, nil
+	return all, nil
 }
 
 // Authenticate implements auth.Authenticator.
 func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 	if auth.Token(r) == "" && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && len(r.TLS.VerifiedChains[0]) > 0 {
-		if id, ok := a.identityOf(r.TLS.VerifiedChains[0][0]); ok {
+		if id, ok := a.users.Load().identityOf(r.TLS.VerifiedChains[0][0]); ok {
 			return id, nil
 		}
 	}
@@ -111,24 +141,25 @@ func (a *Authenticator) Authenticate(r *http.Request) (auth.Identity, error) {
 
 // identityOf returns the identity mapped to c. URIs are more specific than the common name, so they
 // take precedence.
-func (a *Authenticator) identityOf(c *x509.Certificate) (auth.Identity, bool) {
+func (all *users) identityOf(c *x509.Certificate) (auth.Identity, bool) {
 	for _, u := range c.URIs {
 		if u.Scheme == peerScheme {
 			return auth.Identity{}, false
 		}
 	}
 	for _, u := range c.URIs {
-		if id, ok := a.byURI[u.String()]; ok {
+		if id, ok := all.byURI[u.String()]; ok {
 			return id, true
 		}
 	}
-	id, ok := a.byName[c.Subject.CommonName]
+	id, ok := all.byName[c.Subject.CommonName]
 	return id, ok && c.Subject.CommonName != ""
 }
 
 // HasUser reports whether a certificate maps to the user.
 func (a *Authenticator) HasUser(name string) bool {
-	for _, index := range [...]map[string]auth.Identity{a.byName, a.byURI} {
+	all := a.users.Load()
+	for _, index := range [...]map[string]auth.Identity{all.byName, all.byURI} {
 		for _, id := range index {
 			if id.User == name {
 				return true

@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/treenode/treenode/transport/auth"
 )
@@ -42,6 +44,53 @@ func (fakeTokenAuth) Authenticate(r *http.Request) (auth.Identity, error) {
 		return auth.Identity{User: "by-token"}, nil
 	}
 	return auth.Identity{}, auth.Unauthenticated("no", "")
+}
+
+func openMappings(t *testing.T) (a *Authenticator, path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "certs.yaml")
+	if err := os.WriteFile(path, []byte(mappings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a, err := Open(path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a, path
+}
+
+func TestFileIsReloaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, path := openMappings(t)
+		a.Reloader().Report = func(bool, error) {}
+		go a.Reloader().Watch(t.Context(), time.Second)
+		write := func(text string) func() error { return func() error { return os.WriteFile(path, []byte(text), 0o600) } }
+		r := httptest.NewRequest("GET", "/v1/providers", nil)
+		r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{certificate(t, "nova")}}}
+		for _, step := range []struct {
+			what   string
+			change func() error
+			after  time.Duration
+			want   bool
+		}{
+			{"the file is invalid", write("a: b"), 3 * time.Second, true},
+			{"the line is removed", write(strings.Replace(mappings, "- {common_name", "# {common_name", 1)), 3 * time.Second, false},
+			{"the line is back", write(mappings), 3 * time.Second, true},
+			{"the file is missing briefly", func() error { return os.Remove(path) }, 5 * time.Second, true},
+			{"the file stays missing", func() error { return nil }, 7 * time.Second, false},
+			{"the file is back", write(mappings), 3 * time.Second, true},
+			{"the file is empty", write(""), 3 * time.Second, false},
+		} {
+			if err := step.change(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(step.after)
+			synctest.Wait()
+			if _, err := a.Authenticate(r); (err == nil) != step.want {
+				t.Errorf("%s: got the error %v, want acceptance to be %t", step.what, err, step.want)
+			}
+		}
+	})
 }
 
 func TestCertificates(t *testing.T) {
@@ -94,15 +143,12 @@ func TestCertificates(t *testing.T) {
 }
 
 func TestCertificateHasTheIdentityOfItsMapping(t *testing.T) {
-	a, err := parse("f", []byte(mappings))
-	if err != nil {
-		t.Fatal(err)
-	}
+	a, _ := openMappings(t)
 	for cert, want := range map[*x509.Certificate]auth.Identity{
 		certificate(t, "nova"):                       {User: "nova", Project: "service", Roles: []string{"service"}, Method: "certificate"},
 		certificate(t, "", "spiffe://example/watch"): {User: "watch", System: true, Roles: []string{"reader"}, Method: "certificate"},
 	} {
-		if got, _ := a.identityOf(cert); !reflect.DeepEqual(got, want) {
+		if got, _ := a.users.Load().identityOf(cert); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

@@ -122,7 +122,16 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 		if certs, err = clientcert.Open(a.certsFile, c.Auth); err != nil {
 			return cmdutil.SettingErrorf("auth-client-certs", "%w", err)
 		}
-		c.Auth = certs
+		c.Auth, c.ClientCertsReloader = certs, certs.Reloader()
+		if c.ClientCertsReloader != nil {
+			c.ClientCertsReloader.Report = func(reloaded bool, err error) {
+				if err != nil {
+					log.Error("cannot reload the file of --auth-client-certs", "error", err)
+				} else if reloaded {
+					log.Info("reloaded the file of --auth-client-certs")
+				}
+			}
+		}
 	}
 	if a.mode == authTokens {
 		c.StoredUsers = &server.StoredUsers{FoundingFile: a.foundingFile, Attempts: attempts.Apart(), OtherUsers: func(name string) string {

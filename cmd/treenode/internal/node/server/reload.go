@@ -40,6 +40,7 @@ func newReloadedFiles(c Config, apiCerts *certs.API, peerCerts *certs.Peer, keys
 		}
 	}
 	add(c.TokensReloader, tokenPollInterval)
+	add(c.ClientCertsReloader, tokenPollInterval)
 	add(c.Policy.Reloader(), filePollInterval)
 	add(c.FlavorsReloader, filePollInterval)
 	if apiCerts != nil {
