@@ -25,14 +25,16 @@ func (m *Membership) isFounder(raftID string, members int) bool {
 	return slices.ContainsFunc(peers, func(p peer.Hello) bool { return p.RaftID == raftID })
 }
 
-// founderCount returns the expected size of the cluster, including this node. If
-// nothing but one join address gives the size, that may be a name for all nodes.
+// founderCount returns the expected size of the cluster, including this node. Without
+// BootstrapExpect, it counts the nodes at the join addresses, which need not include
+// this node, and may be one name for all nodes.
 func (m *Membership) founderCount() int {
-	if m.BootstrapExpect > 0 || len(m.Join) != 1 {
+	if m.BootstrapExpect > 0 {
 		return max(m.BootstrapExpect, len(m.Join))
 	}
 	responses, problems := m.Roster.GreetAll(m.Join)
-	return len(responses) + len(problems)
+	others := slices.DeleteFunc(responses, func(p peer.Hello) bool { return p.RaftID == m.Self })
+	return 1 + len(others) + len(problems)
 }
 
 // revokeExemption removes an exemption from the join token requirement, or a token, if

@@ -193,12 +193,23 @@ func TestFoundersJoinInAnyOrder(t *testing.T) {
 	}
 }
 
-// Without --bootstrap-expect, a restored cluster waits for a node at each address of its one join name,
+// Without --bootstrap-expect, a restored cluster waits for a node at each join address,
 // also for one that starts later.
-func TestFoundersJoinByOneName(t *testing.T) {
+func TestFoundersJoinWithoutBootstrapExpect(t *testing.T) {
 	t.Parallel()
+	for name, join := range map[string][]string{
+		"one name":        {allNodes},
+		"all nodes":       {"n1:1", "n2:1", "n3:1"},
+		"the other nodes": {"n2:1", "n3:1"},
+	} {
+		t.Run(name, func(t *testing.T) { testFoundersJoin(t, join) })
+	}
+}
+
+func testFoundersJoin(t *testing.T, join []string) {
+	t.Helper()
 	w, m := newLeader(t, "n1")
-	m.BootstrapExpect, m.Join = 0, []string{allNodes}
+	m.BootstrapExpect, m.Join = 0, join
 	exemption := fsm.JoinToken{ID: fsm.FoundersID, Hash: [sha256.Size]byte{1}, Expires: 1 << 40}
 	if _, err := w.Append(fsm.EncodeJoinToken(1, fsm.JoinTokenChange{Op: fsm.JoinTokenMake, Token: exemption}))(); err != nil {
 		t.Fatal(err)
