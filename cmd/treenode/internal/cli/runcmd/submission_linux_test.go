@@ -260,7 +260,7 @@ func TestFlagsOfSubmitReachEveryJob(t *testing.T) {
 			}
 		}
 	}
-	for _, words := range []string{"--after first,typo", "--after=", "--max-running 2", "--name a --max-running 0", "--requeue -1", "--exclude other,typo", "--attach --after first"} {
+	for _, words := range []string{"--after first,typo", "--max-running 2", "--name a --max-running 0", "--requeue -1", "--exclude other,typo", "--attach --after first"} {
 		if s, err := d.execute(NewSubmit(), words+" --cpus 2 -- train"); err == nil || len(s.Orders) > 0 {
 			t.Errorf("submit %s: got %d jobs and the error %v, want only an error", words, len(s.Orders), err)
 		}

@@ -72,8 +72,6 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 		return cmdutil.Usagef("--requeue: %d must be from 0 to %d", w.description.Requeue, order.MaxRequeue)
 	case w.description.MaxRunning > 0 && flags.name == "" && len(w.each) == 0:
 		return cmdutil.Usagef("--max-running limits the jobs of one name: give --name or --each")
-	case cmd.Flags().Changed("after") && len(w.after) == 0:
-		return cmdutil.Usagef("--after: an ID or a name is missing; a variable may not be set")
 	}
 	if w.description.Requeue > 0 {
 		w.description.Job.Part = 1
