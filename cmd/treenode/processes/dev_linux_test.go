@@ -110,7 +110,7 @@ func TestDevCommand(t *testing.T) {
 	d.check(os.Mkdir(filepath.Join(d.cmd.Dir, "treenode"), 0o700))
 	d.check(os.WriteFile(filepath.Join(d.cmd.Dir, "treenode/login.json"), []byte(`{"endpoints":["127.0.0.1:1"],"token":"t"}`), 0o600))
 	d.start()
-	d.finish(7, `web page at http://127\.0\.0\.1:\d+/ui/\n.*login.NewClient would still use.*host-1-gpu-0`)
+	d.finish(7, `web page at http://127\.0\.0\.1:\d+/ui/\n.*host-1-gpu-0`)
 	if got := d.read("stdout"); got != "input\n" {
 		t.Errorf("got the output %q, want only the input", got)
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
@@ -94,9 +93,6 @@ func (c *devCommand) run(ctx context.Context, cluster *local.Cluster) (err error
 	render.Linef(c.Stderr, "dev: %s", endpoints)
 	// The first node is usually the first leader, and so the first that --faults kills.
 	render.Linef(c.Stderr, "dev: web page at http://%s%s", cluster.Nodes[len(cluster.Nodes)-1].API, ui.Path)
-	if stored, err := login.Load(); err == nil {
-		render.Linef(c.Stderr, "dev: warning: login.NewClient would still use your stored login (%s); login.Connect uses this cluster", stored)
-	}
 	c.offspring, c.SysProcAttr, err = process.TrackOffspring(func() (pids []int) {
 		for _, n := range cluster.Nodes {
 			pids = append(pids, n.PID())
