@@ -28,3 +28,14 @@ func TestErrorsHideSecretsInURLs(t *testing.T) {
 		}
 	}
 }
+
+func TestServeHidesSecretsInAddresses(t *testing.T) {
+	for _, flag := range []string{"--listen", "--peer-listen", "--advertise", "--join", "--trusted-proxies", "--allowed-hosts", "--pprof"} {
+		for _, address := range []string{"ann:s3cret@127.0.0.1:1", "s3cret@127.0.0.1:1", "http://127.0.0.1:1?key=s3cret"} {
+			out, errs, code := run(t, "", "serve", "--check", "--node-id", "n1", "--data-dir", t.TempDir(), flag, address)
+			if code == 0 || strings.Contains(out+errs, "s3cret") || !strings.Contains(errs, flag[2:]) {
+				t.Errorf("%s %s: got exit code %d and %q, want a failure that names the flag and not the secret", flag, address, code, out+errs)
+			}
+		}
+	}
+}
