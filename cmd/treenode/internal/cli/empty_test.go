@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 )
 
 // emptyIsMeant lists all flags that accept an empty value.
@@ -115,6 +116,32 @@ func TestUnsetVariableInCommandLine(t *testing.T) {
 		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
+	}
+}
+
+func TestEmptyVariable(t *testing.T) {
+	for _, c := range []struct {
+		name, value, line string
+		isRejected        bool
+	}{
+		{"TREENODE_BELOW", "", "claim list", true},
+		{"TREENODE_PROJECT", `""`, "claim list", true},
+		{"TREENODE_TRAIT", "A,", "find", true},
+		{"TREENODE_MODEL", "", "submit -- true", true},
+		{"TREENODE_TRAIT", "A,B", "find", false},
+		{"TREENODE_BELOW", "", "claim list --below rack", false},
+		{"TREENODE_BELOW", "", "cancel --mine", false},
+		{"TREENODE_BELOW", "", "tree", false},
+		{"TREENODE_BELOW", "", "run --" + process.SubmittedFlag + " -- id", false},
+		{"TREENODE_ENDPOINT", "", "claim list", false},
+	} {
+		t.Run(c.name+" "+c.line, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
+			err := checkCommandLine(t, strings.Fields(c.line)...)
+			if (err != nil) != c.isRejected || (err != nil && !strings.Contains(err.Error(), "unset "+c.name)) {
+				t.Errorf("%q: got %v, want a rejection that names the variable: %t", c.value, err, c.isRejected)
+			}
+		})
 	}
 }
 

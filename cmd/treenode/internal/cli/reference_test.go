@@ -23,7 +23,7 @@ This page lists every command with all its flags. It is generated from the progr
 
 An empty argument, value or list entry is wrong usage, because it usually comes from an unset shell variable. So is a flag
 in place of a value. Only '--reason', 'why --request', 'serve --audit-dir' and the conditions that 'retry' can remove may be empty.
-An empty 'TREENODE_…' variable counts as unset.
+An empty 'TREENODE_…' variable counts as unset, unless it selects something, as 'TREENODE_BELOW' and 'TREENODE_PROJECT' do: then it is wrong usage too.
 
 `
 

@@ -30,7 +30,7 @@ func ApplyEnvironment(cmd *cobra.Command) error {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		variable := variableOf(f.Name)
 		value := input.Variable(os.Getenv(variable))
-		if value == "" || f.Changed || f.Name == "help" || firstErr != nil || IsJobVariable(variable) || f.Annotations[ignoreEnvironment] != nil {
+		if value == "" || firstErr != nil || !readsVariable(f) {
 			return
 		}
 		if err := parseAndSet(cmd, f, value); err != nil {
@@ -41,6 +41,11 @@ func ApplyEnvironment(cmd *cobra.Command) error {
 		return firstErr
 	}
 	return trimLists(cmd)
+}
+
+// readsVariable reports whether f is to be set from its variable.
+func readsVariable(f *pflag.Flag) bool {
+	return !f.Changed && f.Name != "help" && !IsJobVariable(variableOf(f.Name)) && f.Annotations[ignoreEnvironment] == nil
 }
 
 // ignoreEnvironment is the annotation that IgnoreEnvironment sets.
