@@ -3,12 +3,14 @@ package remote
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -54,12 +56,19 @@ func (s *Settings) checkEndpointVariables(ctx context.Context, t Target, cloud *
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}
-	ownID := s.clusterID(ctx, t.TLS, t.Endpoints...)
-	listedID := readClusterID(ctx, cloud.Keystone, nativeRoot(listed))
-	if listedID == "" {
-		listedID = s.clusterID(ctx, t.TLS, nativeRoot(listed)) // the nodes may have another CA than Keystone
+	listed = nativeRoot(listed)
+	if sharesEndpoint(withoutHTTP([]string{listed}), withoutHTTP(t.Endpoints)) {
+		return nil
 	}
-	if ownID != "" && listedID != "" && ownID != listedID {
+	listedID, responds := readClusterID(ctx, cloud.Keystone, listed)
+	if !responds {
+		listedID, responds = s.clusterID(ctx, t.TLS, listed) // the nodes may have another CA than Keystone
+	}
+	if !responds {
+		return &cmdutil.CodeError{Code: cmdutil.ExitNotApplied, Err: fmt.Errorf("cannot check that %s names the cluster of --os-cloud, because its endpoint %s does not respond. "+
+			"Nothing was changed. Try again, or choose the cluster with --endpoint", source, redact.URL(listed))}
+	}
+	if ownID, _ := s.clusterID(ctx, t.TLS, t.Endpoints...); ownID != "" && listedID != "" && ownID != listedID {
 		return cmdutil.Usagef("%s names another cluster than --os-cloud does. Nothing was changed. Unset the variable, or choose the cluster with --endpoint", source)
 	}
 	return nil
@@ -72,8 +81,8 @@ func withoutHTTP(endpoints []string) (bare []string) {
 	return bare
 }
 
-// clusterID returns the cluster ID of the first endpoint that reports one, or "".
-func (s *Settings) clusterID(ctx context.Context, config *tls.Config, endpoints ...string) (id string) {
+// clusterID calls readClusterID for the endpoints until one reports an ID, and returns the last result.
+func (s *Settings) clusterID(ctx context.Context, config *tls.Config, endpoints ...string) (id string, responds bool) {
 	c := s.adapt(HTTPClient(config))
 	defer c.CloseIdleConnections()
 	for i := 0; i < len(endpoints) && id == ""; i++ {
@@ -81,23 +90,25 @@ func (s *Settings) clusterID(ctx context.Context, config *tls.Config, endpoints 
 		if !strings.Contains(base, "://") {
 			base = Scheme(config) + "://" + base
 		}
-		id = readClusterID(ctx, c, base)
+		id, responds = readClusterID(ctx, c, base)
 	}
-	return id
+	return id, responds
 }
 
-// readClusterID returns the ID of the cluster that responds at base, or "". It sends no token.
-func readClusterID(ctx context.Context, c *http.Client, base string) string {
+// readClusterID returns the ID of the cluster at base, or "" if another service is there. It sends no token.
+// A load balancer's report that it has no server does not count as a response.
+func readClusterID(ctx context.Context, c *http.Client, base string) (id string, responds bool) {
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base, "/")+"/readyz", http.NoBody)
 	if err != nil {
-		return ""
+		return "", false
 	}
 	resp, err := c.Do(r)
 	if err != nil {
-		return ""
+		return "", false
 	}
 	defer resp.Body.Close() //nolint:errcheck // only the header is read
-	return resp.Header.Get(wire.HeaderCluster)
+	id = resp.Header.Get(wire.HeaderCluster)
+	return id, id != "" || resp.StatusCode < http.StatusInternalServerError
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
@@ -81,6 +82,10 @@ func connectionOf(s *session.Session, runDir string) (c waiter.Connection, err e
 			c.Flags = append(c.Flags, "--"+f.Name+"="+value)
 		}
 	})
+	// The submission has compared the variable with the cloud. The job's start must not depend on another comparison.
+	if f := s.Cmd.Flags(); f.Changed("os-cloud") && !f.Changed("endpoint") && input.Variable(os.Getenv(cmdutil.EndpointsVariable)) != "" {
+		c.Flags = append(c.Flags, "--endpoint="+strings.Join(s.Addresses, ","))
+	}
 	if l, ok := s.StoredLogin(); ok && err == nil {
 		c.Cluster, c.User = new(devicelock.Cluster), l.User
 		*c.Cluster, err = s.MachineCluster()

@@ -51,3 +51,27 @@ func TestWaiterActsOnlyWithTheLoginOfTheSubmission(t *testing.T) {
 		}
 	}
 }
+
+func TestWaiterDoesNotCompareEndpointsWithTheCloudAgain(t *testing.T) {
+	dir := t.TempDir()
+	const unreachable = "clouds: {c: {auth: {auth_url: 'http://127.0.0.1:1', user_id: u, password: p}}}"
+	t.Setenv("OS_CLIENT_CONFIG_FILE", dir+"/clouds.yaml")
+	t.Setenv("TREENODE_ENDPOINTS", "127.0.0.1:2")
+	cmd := session.AddFlags(new(cobra.Command))
+	cmd.SetContext(t.Context())
+	err := errors.Join(os.WriteFile(dir+"/clouds.yaml", []byte(unreachable), 0o600), cmd.ParseFlags([]string{"--os-cloud=c"}))
+	s, connectErr := session.Connect(cmd)
+	if err := errors.Join(err, connectErr); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	connection, err := connectionOf(s, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := connectAgain(t.Context(), &connection)
+	if err != nil {
+		t.Fatalf("got %v, want a client", err)
+	}
+	again.Close()
+}

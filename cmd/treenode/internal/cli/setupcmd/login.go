@@ -193,13 +193,15 @@ func (o *loginOptions) withEndpoints(all []login.Login, answers func(ca string, 
 
 // verify asks the cluster who the login's token belongs to.
 func (o *loginOptions) verify(cmd *cobra.Command, l login.Login) (client.Identity, error) {
-	newClient := l.NewClient
-	if o.status { // l is the latest login, and may need the addresses that it has learned
-		newClient = login.NewClient
-	}
 	warning := remote.OtherClusterWarning{Out: cmd.ErrOrStderr(), ForLogin: true}
-	c, err := newClient(client.WithUserAgent("treenode/"+cmdutil.Version),
-		client.WithOtherClusterReport(warning.Report), client.WithClusterSwitchReport(warning.ReportSwitch))
+	options := []client.Option{
+		client.WithUserAgent("treenode/" + cmdutil.Version),
+		client.WithOtherClusterReport(warning.Report), client.WithClusterSwitchReport(warning.ReportSwitch),
+	}
+	if o.status { // l is stored, and may need the addresses that it has learned
+		options = append(options, remote.MemberOptions(l)...)
+	}
+	c, err := l.NewClient(options...)
 	if err != nil {
 		return client.Identity{}, cmdutil.Usagef("%w", setup.Brief(err))
 	}
