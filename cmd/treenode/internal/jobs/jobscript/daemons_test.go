@@ -69,6 +69,10 @@ func TestDaemonWarning(t *testing.T) {
 		check([]string{"bash", "job.sh", script}, want)
 	}
 
+	expect(t, Job{Args: []string{"tmux", "new", "-d", "train"}}, "selects: tmux server is already running")
+	expect(t, Job{Args: []string{"tmux", "new", "-d", "train"}, LacksGPUs: true}, "")
+	expect(t, Job{Args: []string{"sh", "-c", "tmux new -d board; train"}}, "")
+
 	server.SetUnlinkOnClose(false) // as after a crash
 	if err := server.Close(); err != nil {
 		t.Fatal(err)
