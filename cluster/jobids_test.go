@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
 )
@@ -75,5 +76,37 @@ func TestJobIDIsItsOwners(t *testing.T) {
 		nodes = others(nodes, leader)
 		leaderOf(t, nodes)
 		wantForbidden(waiting, "submit", "end")
+	})
+}
+
+// A waiting job keeps its ID if its token file gets the token of another user. Its ticket shows that it is the same job.
+func TestWaitingJobMayChangeItsUser(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := start(t, 3, nil)
+		awaitOwnHolds(t, nodes)
+		createHosts(t, nodes[0], 1, 1)
+		nodes[0].choose(vcpuQuestion(t, 1, 1))
+		poll := func(user cluster.Origin, ticket string) (*cluster.Waiting, error) {
+			q := vcpuQuestion(t, 1, 1)
+			q.Choice.Consumers[0] = claimOfJob(user, "0000000a", "")
+			q.Choice.Consumers[0].Allocations = nil
+			q.Choice.For = time.Hour.Microseconds()
+			_, waiting, err := nodes[1].ChooseInTurn(cluster.WithOrigin(t.Context(), user), q, cluster.Turn{Ticket: ticket, For: time.Hour})
+			return waiting, err
+		}
+		mustWait := func(user cluster.Origin, ticket string) string {
+			t.Helper()
+			waiting, err := poll(user, ticket)
+			if waiting == nil {
+				t.Fatalf("%s got the error %v, want to wait", user.User, err)
+			}
+			return waiting.Ticket
+		}
+
+		ticket := mustWait(plainUser, mustWait(plainUser, ""))
+		if waiting, err := poll(otherUser, ""); !isForbidden(fsm.Result{}, err) {
+			t.Errorf("another user without the ticket got %+v and the error %v, want forbidden", waiting, err)
+		}
+		mustWait(otherUser, mustWait(otherUser, ticket))
 	})
 }
