@@ -19,13 +19,13 @@ func IsNovaHostTrait(trait string) bool {
 }
 
 // isCapability reports whether a trait is one that Nova reports for a hypervisor. The exceptions are also set by
-// agents, by operators on any provider, and by Nova on a host's PCI devices.
+// agents, by operators on any provider, and by Nova on a host's PCI devices. An architecture describes any computer.
 func isCapability(trait string) bool {
 	switch trait {
 	case ComputeNode, "COMPUTE_STATUS_DISABLED", "COMPUTE_MANAGED_PCI_DEVICE":
 		return false
 	}
-	return strings.HasPrefix(trait, computePrefix)
+	return strings.HasPrefix(trait, computePrefix) && !strings.HasPrefix(trait, "COMPUTE_ARCH_")
 }
 
 // IsNovaHost reports whether a provider is one of OpenStack Nova's compute nodes. The devices that Nova

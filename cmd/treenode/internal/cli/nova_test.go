@@ -59,7 +59,10 @@ func TestNovaHostsStayRoots(t *testing.T) {
 		{"apply -f -", moved, true},
 		{"apply -f -", created, true},
 		{"apply -f -", device, false},
+		{"inventory replace pci VCPU=1", "", true},
+		{"inventory replace pci PGPU=2", "", false},
 		{"trait add native COMPUTE_STATUS_DISABLED", "", false},
+		{"trait add native COMPUTE_ARCH_AARCH64", "", false},
 		{"trait add compute COMPUTE_TRUSTED_CERTS", "", false},
 		{"provider move native --to-root", "", false},
 		{"provider move native --parent rack", "", false},
@@ -82,7 +85,9 @@ func TestNovaHostsStayRootsInGo(t *testing.T) {
 	_, moveErr := c.Txn(ctx, wire.Txn{Ops: []wire.Op{move("rack")}})
 	populate := &wire.Populate{Providers: []wire.PopulateProvider{{Name: "added", Parent: "rack", Traits: []string{"COMPUTE_VOLUME_EXTEND"}}}}
 	_, populateErr := c.Txn(ctx, wire.Txn{Ops: []wire.Op{{Populate: populate}}})
-	for name, err := range map[string]error{"move": moveErr, "populate": populateErr} {
+	populate = &wire.Populate{Providers: []wire.PopulateProvider{{Name: "compute", Parent: "rack"}}}
+	_, keptTraitsErr := c.Txn(ctx, wire.Txn{Ops: []wire.Op{{Populate: populate}}})
+	for name, err := range map[string]error{"move": moveErr, "populate": populateErr, "populate without traits": keptTraitsErr} {
 		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != wire.CodeManagedByNova {
 			t.Errorf("%s: got %v, want the code %s", name, err, wire.CodeManagedByNova)
 		}

@@ -44,13 +44,8 @@ func changesPlaceOrKind(op wire.Op) bool {
 }
 
 func checkNovaHosts(c *rest.Call, txn tree.Txn) error {
-	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
-	if err != nil {
+	if needed, err := needsTrial(c, txn.Ops); err != nil || !needed {
 		return err
-	}
-	// A trial costs as much as the transaction, so a cluster without Nova is spared most of them.
-	if !slices.ContainsFunc(txn.Ops, movesOrMarks) && !hasNovaTraits(view.Tree) {
-		return nil
 	}
 	trial, err := preview(c, txn) // a write must not wait for other callers' dry runs
 	if err != nil {
@@ -60,11 +55,38 @@ func checkNovaHosts(c *rest.Call, txn tree.Txn) error {
 	if rejected == nil {
 		return nil
 	}
-	view, err = c.Node.Read(c.Context(), cluster.Session, trial.Index)
+	view, err := c.Node.Read(c.Context(), cluster.Session, trial.Index)
 	if err != nil || !view.Unused(c.RequestID) { // a repeated request gets its first result
 		return err
 	}
 	return rejected
+}
+
+// needsTrial reports whether the operations may concern one of Nova's hosts. A trial costs as much as the transaction,
+// so others are spared it. In a cluster without Nova, they don't wait for the current state either.
+func needsTrial(c *rest.Call, ops []tree.Op) (bool, error) {
+	if slices.ContainsFunc(ops, movesOrMarks) {
+		return true, nil
+	}
+	view, err := c.Node.Read(c.Context(), cluster.Stale, 0)
+	if err != nil || !hasNovaTraits(view.Tree) {
+		return false, err
+	}
+	view, err = c.Node.Read(c.Context(), cluster.Linearizable, 0)
+	if err != nil {
+		return false, err
+	}
+	for _, op := range ops {
+		for target := range tree.Targets(op) {
+			if target.Noun != tree.ProviderTarget {
+				continue
+			}
+			if p, exists := view.Tree.Find(target.Ref); exists && slices.ContainsFunc(p.Traits(), machinemark.IsNovaHostTrait) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }
 
 // movesOrMarks reports whether an operation needs a trial even if this node knows of none of Nova's hosts.
@@ -108,9 +130,12 @@ func nestedNovaHostError(touched *tree.Touched) error {
 			continue
 		}
 		parent, _ := host.Parent()
+		traits := host.Traits()
+		trait := traits[slices.IndexFunc(traits, machinemark.IsNovaHostTrait)]
 		e := apierr.New(wire.CodeManagedByNova, "", "%q has the traits of one of Nova's hosts, so it can't be below %q: Nova treats each tree as one machine, "+
-			"and could give a server the CPUs of one host and the memory of another; make it a root, and group hosts with an aggregate",
-			apierr.Excerpt(host.Name()), apierr.Excerpt(parent.Name()))
+			"and could give a server the CPUs of one host and the memory of another; make it a root, and group hosts with an aggregate; "+
+			"if Nova does not manage it, use a custom trait in place of %s",
+			apierr.Excerpt(host.Name()), apierr.Excerpt(parent.Name()), apierr.Excerpt(trait))
 		e.Reason, e.Value = wire.ReasonNestedNovaHost, host.Name()
 		return e
 	}
