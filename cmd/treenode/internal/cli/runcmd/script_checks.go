@@ -60,7 +60,7 @@ func (o *claimFlags) lacksGPUs() bool {
 
 // checkSelections refuses a job whose script could use the GPU of another job. args are the job's command.
 func checkSelections(ctx context.Context, s *session.Session, flags *claimFlags, q wire.Question, args []string, selections []jobscript.Selection) error {
-	if command, _ := submit.ContainerOf(q, args); command != nil || len(selections) == 0 { // checkDaemon reports an error
+	if command, err := submit.ContainerOf(q, args); command != nil || err != nil || len(selections) == 0 { // such a container has its own checks
 		return nil
 	}
 	if overrides, _ := s.Cmd.Flags().GetBool(noChecksFlag); overrides {
