@@ -3,6 +3,7 @@ package localuser
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 )
 
@@ -22,4 +23,14 @@ func Check(c net.Conn) error {
 		return fmt.Errorf("this connection is from uid %d, and the node runs as uid %d", uid, os.Geteuid())
 	}
 	return nil
+}
+
+// Probe looks up the TCP listener l itself. If that fails, Check fails for every connection.
+func Probe(l net.Listener) error {
+	addr, err := netip.ParseAddrPort(l.Addr().String())
+	if err != nil {
+		return err
+	}
+	_, err = ownerOf(addr, netip.AddrPortFrom(addr.Addr(), 0))
+	return err
 }

@@ -137,3 +137,18 @@ func TestListenerIsNotTheOwner(t *testing.T) {
 		t.Errorf("got uid %d and the error %v, want %v", uid, err, errNoOwner)
 	}
 }
+
+func TestProbe(t *testing.T) {
+	for name, r := range routes {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", r.listen)
+			if err != nil {
+				slowtest.Unable(t, err.Error())
+			}
+			if err := Probe(l); err != nil {
+				t.Errorf("got %v, want no error", err)
+			}
+			must(t, l.Close())
+		})
+	}
+}

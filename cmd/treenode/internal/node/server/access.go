@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/internal/localuser"
@@ -17,6 +19,7 @@ import (
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/forwarded"
 	"github.com/treenode/treenode/transport/monitoring"
+	"github.com/treenode/treenode/transport/ui"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -51,6 +54,16 @@ func checkPeerUser(conn net.Conn) error {
 	if err := localuser.Check(conn); err != nil {
 		return fmt.Errorf("this node's peer port has no TLS, so it serves only the node's own Unix user and root; %w. "+
 			"Run all nodes as one user, or give them --peer-ca, --peer-cert and --peer-key", err)
+	}
+	return nil
+}
+
+// checkUserLookup returns an error, with its remedy, if checkUser would refuse every connection to l.
+func checkUserLookup(l net.Listener) error {
+	if err := localuser.Probe(l); err != nil {
+		return setting.Errorf("auth", "without this option, a node serves only its own Unix user and root, but it can't find out who connects: %w. "+
+			"Allow AF_NETLINK in its systemd unit or sandbox, and use a kernel with CONFIG_INET_TCP_DIAG. Or give --auth tokens, "+
+			"or --auth noauth2 (TREENODE_AUTH=noauth2) to let every user of this machine read and change everything", err)
 	}
 	return nil
 }
@@ -116,19 +129,36 @@ func checkAllowedHosts(names []string) error {
 
 // access decides which requests a listener without authentication serves.
 type access struct {
-	names   []string   // as hostName returns them
-	certs   *certs.API // nil without TLS
-	proxies forwarded.Proxies
-	origins http.CrossOriginProtection
+	names         []string      // as hostName returns them
+	fullName      func() string // of the machine; looked up once, for the first request with an unknown name
+	port          string
+	certs         *certs.API // nil without TLS
+	proxies       forwarded.Proxies
+	origins       http.CrossOriginProtection
+	metricsForAll bool
 }
 
-func newAccess(c Config, apiCerts *certs.API) *access {
+// newAccess returns the rules for a listener at the address bound.
+func newAccess(c Config, bound net.Addr, apiCerts *certs.API) *access {
 	machine, _ := os.Hostname() // without one, the machine is not reached by that name
-	a := &access{certs: apiCerts, proxies: c.TrustedProxies}
+	a := &access{certs: apiCerts, proxies: c.TrustedProxies, metricsForAll: c.MetricsForAll}
+	a.fullName = sync.OnceValue(func() string { return fullNameOf(machine) })
+	_, a.port, _ = net.SplitHostPort(bound.String()) // a listener's address has a port
 	for _, addr := range slices.Concat([]string{machine, c.NodeID, c.Listen, c.PeerListen, c.Advertise}, c.Join, c.AllowedHosts) {
 		a.names = append(a.names, hostName(addr))
 	}
 	return a
+}
+
+// fullNameTimeout limits how long requests wait for fullNameOf.
+const fullNameTimeout = 2 * time.Second
+
+// fullNameOf returns a machine's fully qualified name, as "hostname --fqdn" does, or "" if the lookup fails.
+func fullNameOf(machine string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), fullNameTimeout)
+	defer cancel()
+	name, _ := net.DefaultResolver.LookupCNAME(ctx, machine) // the refusal then names the remedy
+	return hostName(name)
 }
 
 // hostName returns the host of an address, whose port is optional, in lower case and without a final dot.
@@ -140,7 +170,7 @@ func hostName(addr string) string {
 	return strings.ToLower(strings.TrimSuffix(addr, "."))
 }
 
-// guard passes to h the health probes, and the requests that refusal lets through. metrics may be nil.
+// guard passes to h the requests that are for everybody, and those that refusal lets through. metrics may be nil.
 func (a *access) guard(h http.Handler, metrics *monitoring.Metrics) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		message := a.refusal(r)
@@ -149,11 +179,15 @@ func (a *access) guard(h http.Handler, metrics *monitoring.Metrics) http.Handler
 			return
 		}
 		path := normalizePath(r).URL.Path
-		if path == "/healthz" || path == "/readyz" {
+		if path == "/healthz" || path == "/readyz" || (path == "/metrics" && a.metricsForAll) {
 			h.ServeHTTP(w, r)
 			return
 		}
-		writeRefusal(w, r, api.Serves(path), wire.CodeNotAdmitted, message)
+		if strings.HasPrefix(path+"/", ui.Path) || ui.Wanted(r) {
+			http.Error(w, "treenode: "+message+".", http.StatusForbidden) // a person reads this
+		} else {
+			writeRefusal(w, r, api.Serves(path), wire.CodeNotAdmitted, message)
+		}
 		if metrics != nil {
 			metrics.Error(wire.CodeNotAdmitted)
 		}
@@ -165,7 +199,7 @@ func (a *access) refusal(r *http.Request) string {
 	if conn, ok := r.Context().Value(otherUserKey{}).(*otherUserConn); ok {
 		return conn.refusal.Error()
 	}
-	if name := hostName(r.Host); !a.isOwn(name) && !a.isFromProxy(r) {
+	if name := hostName(r.Host); !a.isOwn(name) && !a.isFromProxy(r) && name != a.fullName() {
 		return fmt.Sprintf("this node has no authentication, and does not know the name %.253q, by which a foreign web page could be calling it. "+
 			"Use its IP address, or restart the node with that name in --allowed-hosts", name)
 	}
@@ -188,7 +222,17 @@ func (a *access) isOwn(name string) bool {
 	return a.certs != nil && a.certs.Covers(name) == nil
 }
 
+// isFromProxy reports whether r has come through a trusted proxy. A proxy on loopback has the same address as
+// the machine's browsers, and a page can set X-Forwarded-For. But it can't set Host, which has the port
+// that the browser has called.
 func (a *access) isFromProxy(r *http.Request) bool {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && a.proxies.Trusts(peer.Addr())
+	if err != nil || !a.proxies.Trusts(peer.Addr()) {
+		return false
+	}
+	_, port, err := net.SplitHostPort(r.Host)
+	if err != nil {
+		port = "80" // a page that uses HTTPS can't rebind its name, because its certificate would not match
+	}
+	return !peer.Addr().IsLoopback() || port != a.port
 }

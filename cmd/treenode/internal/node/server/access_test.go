@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"runtime"
 	"strings"
@@ -61,13 +62,18 @@ func (c caller) dial(ctx context.Context, network, addr string) (net.Conn, error
 // send makes a request, such as "GET /", on a new connection.
 func (c caller) send(t *testing.T, addr, request, host string, headers ...string) (status int, body string) {
 	t.Helper()
+	return c.sendAsIs(t, addr, request, append(headers, "Host: "+host, "X-Auth-Token: admin")...)
+}
+
+// sendAsIs is like send, but adds no headers.
+func (c caller) sendAsIs(t *testing.T, addr, request string, headers ...string) (status int, body string) {
+	t.Helper()
 	conn, err := c.dial(t.Context(), "tcp", addr)
 	check(t, err)
 	defer conn.Close()
 	if c.tls {
 		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true})
 	}
-	headers = append(headers, "Host: "+host, "X-Auth-Token: admin")
 	_, err = fmt.Fprintf(conn, "%s HTTP/1.1\r\n%s\r\n\r\n", request, strings.Join(headers, "\r\n"))
 	check(t, err)
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -146,13 +152,67 @@ func TestHostNamesThatNeedNoOption(t *testing.T) {
 		caller{tls: true}.expect(t, "--allowed-hosts", addr, "GET /", "pages.example")
 	})
 	t.Run("advertised", func(t *testing.T) {
-		a := newAccess(Config{Listen: "api.example:1", Advertise: "peer.example:2", Join: []string{"nodes.example:2"}}, nil)
+		a := newAccess(Config{Listen: "api.example:1", Advertise: "peer.example:2", Join: []string{"nodes.example:2"}}, &net.TCPAddr{}, nil)
 		for _, name := range []string{"api.example", "peer.example", "nodes.example"} {
 			if !a.isOwn(name) {
 				t.Errorf("got a refusal of %s, want it to be the node's own name", name)
 			}
 		}
 	})
+}
+
+func TestOpenNodeServesTheMachinesFullName(t *testing.T) {
+	a := newAccess(Config{}, &net.TCPAddr{}, nil)
+	a.fullName = func() string { return "gpu-1.lab.example" }
+	for host, served := range map[string]bool{"GPU-1.lab.example:8778": true, "gpu-1.pages.example:8778": false} {
+		if got := a.refusal(httptest.NewRequest(http.MethodGet, "http://"+host+"/", nil)); (got == "") != served {
+			t.Errorf("%s: got the refusal %q, want served = %v", host, got, served)
+		}
+	}
+}
+
+func TestBrowserIsNoProxyOnLoopback(t *testing.T) {
+	proxies, err := forwarded.Trust("127.0.0.1", "10.0.0.9")
+	check(t, err)
+	for _, c := range []struct {
+		from, host string
+		port       int // the node's
+		want       bool
+	}{
+		{"127.0.0.1:1", "pages.example:8778", 8778, false},
+		{"127.0.0.1:1", "pages.example", 80, false},
+		{"127.0.0.1:1", "cloud.example:8780", 8778, true},
+		{"127.0.0.1:1", "cloud.example", 8778, true},
+		{"10.0.0.9:1", "cloud.example:8778", 8778, true},
+	} {
+		r := &http.Request{RemoteAddr: c.from, Host: c.host, Header: http.Header{"X-Forwarded-For": {"10.0.0.1"}}}
+		if got := newAccess(Config{TrustedProxies: proxies}, &net.TCPAddr{Port: c.port}, nil).isFromProxy(r); got != c.want {
+			t.Errorf("%s from %s at port %d: got isFromProxy = %v, want %v", c.host, c.from, c.port, got, c.want)
+		}
+	}
+}
+
+func TestRefusedVisitorGetsText(t *testing.T) {
+	addr := startOpen(t).listener.Addr().String()
+	for path, start := range map[string]string{"/": "treenode: ", "/ui": "treenode: ", "/ui/": "treenode: ", "/v1/providers": `{"error"`} {
+		if _, body := (caller{}).sendAsIs(t, addr, "GET "+path, "Host: pages.example", "Accept: text/html"); !strings.HasPrefix(body, start) {
+			t.Errorf("%s: got %q, want it to start with %q", path, body, start)
+		}
+	}
+}
+
+// unknownListener has an address at which the kernel reports no socket, as it does everywhere without sock_diag.
+type unknownListener struct{ net.Listener }
+
+func (unknownListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+func TestFailedUserLookupNamesTheRemedy(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		slowtest.Unable(t, "only Linux reports a socket's owner")
+	}
+	if err := checkUserLookup(unknownListener{}); err == nil || !strings.Contains(err.Error(), "AF_NETLINK") {
+		t.Errorf("got %v, want an error that names AF_NETLINK", err)
+	}
 }
 
 func TestOpenNodeRefusesPostsOfOtherSites(t *testing.T) {
@@ -234,6 +294,11 @@ func TestDefaultNodeRefusesOtherUnixUsers(t *testing.T) {
 				t.Errorf("--insecure-listen=%t: got the rejection %q for the node's own user, want none", insecure, got)
 			}
 		}
+	})
+	t.Run("--metrics-for-all", func(t *testing.T) {
+		addr := startOpen(t, func(c *Config) { c.MetricsForAll = true }).listener.Addr().String()
+		other.expect(t, "", addr, "GET /metrics", "n1.lab.example")
+		other.expect(t, "--auth noauth2", addr, "GET /v1/providers", "localhost")
 	})
 	t.Run("TLS", func(t *testing.T) {
 		addr := startSecure(t, 1, func(c *Config) { c.AuthByDefault = true }).servers[0].listener.Addr().String()
