@@ -247,8 +247,8 @@ func splitFlags(cmd *cobra.Command) (own *pflag.FlagSet, connection []string) {
 			connection = append(connection, "--"+f.Name)
 		default:
 			shown := *f
-			if shown.DefValue == "0s" {
-				shown.DefValue = "" // pflag omits a zero default only for its own duration type
+			if shown.DefValue == "0s" || shown.DefValue == "[]" {
+				shown.DefValue = "" // pflag omits a zero default only for its own types
 			}
 			own.AddFlag(&shown)
 		}

@@ -45,7 +45,7 @@ var repeatedCommands = []string{
 	"aggregate replace h2 spare",
 	"apply -f DIR/farm.yaml",
 	"claim extend a --for +3h",
-	"claim extend a --for 2h",
+	"claim extend a --for 2h --shorten",
 	"claim extend idle",
 	"claim extend leased --for +1h",
 	"claim new h1:VCPU=1 --name new --for 1h --user ann",
