@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/sweep"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/internal/phrase"
@@ -78,7 +79,7 @@ func (w *submitter) resolve(cmd *cobra.Command, flags *claimFlags, command *proc
 	}
 	w.typedFlags = os.Args[1:max(1, len(os.Args)-len(command.Args))]
 	if w.script != nil {
-		command.Args = interpreterOf(w.script)
+		command.Args = submit.InterpreterOf(w.script)
 	}
 	w.sweep, err = sweep.Parse(w.each)
 	if err != nil {

@@ -123,14 +123,6 @@ func inputPath(cmd *cobra.Command) string {
 	return path
 }
 
-// interpreterOf returns the command that runs a script, without the script's path.
-func interpreterOf(script []byte) []string {
-	if interpreter := jobscript.Interpreter(script); interpreter != nil {
-		return interpreter
-	}
-	return []string{"sh"}
-}
-
 // addScript makes the script a part of an order.
 func (w *submitter) addScript(b *batch, o *waiter.Order) {
 	o.ScriptFile, o.Job.ScriptSource = b.AddFile(w.script), []byte(w.scriptSource)
