@@ -11,8 +11,8 @@
 // A named submission reads the orders of the failures that count under its name, until it has found the jobs that it repeats.
 // So a loop of submissions slows down while thousands of its jobs have failed.
 //
-// A retry takes a shell script for corrected if a loop has rewritten it only after the job's end, as a loop does that waits
-// for each job, unless a later job of that loop is retried by the same command.
+// A loop that waits for each job before it rewrites the script looks like a correction, if the names of its jobs differ in
+// more than numbers. A retry then runs the present file, unless a later job of that loop is retried by the same command.
 //
 // Passwords have no checksum, so the retries of a loop over passwords all get the caller's.
 //

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/internal/lazyregexp"
 	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -25,6 +26,8 @@ const (
 	PresentScript   ScriptVersion = "present"
 	SubmittedScript ScriptVersion = "submitted"
 )
+
+var numberInName = lazyregexp.New(`[0-9][0-9.]*(e-?[0-9]+)?`)
 
 // scriptOf returns the path from which a job's stored script was read, and the file that has its text. Either may be "".
 func scriptOf(o *waiter.Order) (path, file string) {
@@ -130,21 +133,23 @@ func (u *scriptUses) versionFor(ctx context.Context, o *waiter.Order, record *wi
 	}
 	path, file := scriptOf(o)
 	// other is a later job with another version. isLoop is set if that version cannot be a response to this job's end, or
-	// has failed too.
+	// has failed too. A loop that waits for each job shows only in the names of its jobs, which mayBeLoop is for.
 	var other *wire.Job
-	isLoop := false
+	isLoop, mayBeLoop := false, false
 	for _, use := range u.byPath[path] {
 		if use.file == file || !use.record.SubmittedAt.After(record.SubmittedAt) {
 			continue
 		}
-		other = use.record
-		isLoop = use.isRetried || (record.EndedAt != nil && other.SubmittedAt.Before(*record.EndedAt))
+		isLoop = use.isRetried || (record.EndedAt != nil && use.record.SubmittedAt.Before(*record.EndedAt))
+		if isLoop || !mayBeLoop {
+			other, mayBeLoop = use.record, withoutNumbers(use.record.Name) == withoutNumbers(record.Name)
+		}
 		if isLoop {
 			break
 		}
 	}
 	switch isFromInput := o.Job.Shell == nil; {
-	case other == nil, !isLoop && !isFromInput:
+	case other == nil, !isLoop && !mayBeLoop && !isFromInput:
 		return PresentScript, nil
 	case isLoop && isFromInput:
 		return SubmittedScript, nil
@@ -152,6 +157,9 @@ func (u *scriptUses) versionFor(ctx context.Context, o *waiter.Order, record *wi
 	return "", fmt.Errorf("nothing was submitted, because job %s and the later job %s have different versions of %s, so its change may not be a correction. "+
 		"Add \"--script submitted\" to run each job's own version, or \"--script present\" to run the file as it is now", o.Job.ID, other.ID, phrase.ShellQuote(path))
 }
+
+// withoutNumbers returns what names such as lr-0.1 and lr-1e-3 have in common.
+func withoutNumbers(name string) string { return numberInName.ReplaceAllString(name, "") }
 
 // read sets byPath, from the user's jobs that are not older than the retried ones.
 func (u *scriptUses) read(ctx context.Context) error {
