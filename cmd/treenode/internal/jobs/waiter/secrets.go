@@ -49,6 +49,10 @@ func telling(name string) string {
 	return harmlessWord.ReplaceAllString(strings.ToUpper(name), "")
 }
 
+// isPassword reports whether the result of telling certainly names a password. PASS may be a setting, as in PASS=forward,
+// so a retry must not take another value for it.
+func isPassword(words string) bool { return words != "PASS" && passwordName.MatchString(words) }
+
 func hasEmbeddedSecret(value string) bool {
 	return strings.ContainsAny(value, ":=@ ") && embeddedSecret.MatchString(value) && !imageDigest.MatchString(value)
 }
@@ -80,13 +84,13 @@ func IsOwnVariable(name string) bool {
 func IsCredential(name, value string) bool {
 	words := telling(name)
 	return isSecret(name, value) && !hasEmbeddedSecret(value) &&
-		(passwordName.MatchString(words) || credentialName.MatchString(words) || knownToken.MatchString(value))
+		(isPassword(words) || credentialName.MatchString(words) || knownToken.MatchString(value))
 }
 
 // keptChecksum returns what an ended order keeps of a secret value. 16 bits are of no help in finding a random key. They would
 // help in guessing a password, so a password has no checksum.
 func keptChecksum(name, value string) string {
-	if passwordName.MatchString(telling(name)) {
+	if isPassword(telling(name)) {
 		return ""
 	}
 	return checksum(name, value)

@@ -17,7 +17,7 @@ func TestSecretsAreKnownByNameOrValue(t *testing.T) {
 			"DATABASE_URL=postgres://ann:pw@db/runs", "https_proxy=http://ann:p/w@proxy:3128", "BROKER=redis://:1234@cache", "http_proxy=ann:pw@proxy:3128",
 			"INDEXES=https://a.example/simple https://ann:pw@b.example", "REMOTE=https://" + random + "@git.example/x", "DSN=host=db password=pw",
 			"JDBC=jdbc:mysql://db/x?user=a&password=pw", "ODBC=Server=db;Pwd=pw", "JAVA_OPTS=-Dhttp.proxyPassword=pw", "BLOB=https://x/y?sv=1&sig=" + random,
-			`CONFIG={"password": "pw"}`, "HEADERS=Authorization=Bearer " + random, "ARGS=--api-key " + random, "SORT_KEY=loss", "OS_PROJECT_NAME=lab", "TREENODE_FOR=1h",
+			`CONFIG={"password": "pw"}`, "HEADERS=Authorization=Bearer " + random, "ARGS=--api-key " + random, "SORT_KEY=loss", "PASS=forward", "OS_PROJECT_NAME=lab", "TREENODE_FOR=1h",
 		},
 		"setting": {
 			"LR=0.003", "MAX_TOKENS=512", "MAX_TOKENS=128k", "TOTAL_TOKENS=10000000000", "TOKEN_DROPOUT=1e-3", "KEY_DIM=64", "HF_TOKEN=", "USE_PASSWORD=false",
@@ -48,6 +48,7 @@ func TestChecksumsTellValuesApartButNotPasswords(t *testing.T) {
 	}{
 		{"HF_TOKEN", "a", "b", true},
 		{"PGPASSWORD", "a", "b", false},
+		{"PASS", "forward", "backward", true},
 		{"db_pass", "a", "b", false},
 		{"URL", "postgres://ann:a@db/runs", "postgres://ann:b@db/runs", false},
 		{"URL", "postgres://ann:a@db/runs", "postgres://ann:a@db/tests", true},
