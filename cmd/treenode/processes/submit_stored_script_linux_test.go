@@ -14,9 +14,10 @@ func TestShellScriptRunsAsItWasSubmitted(t *testing.T) {
 			treenode submit --gpus 1 --name s --each x=a,b -- sub/job.sh {x}
 		done
 		echo 'echo 3-$0 >>ran' >job.sh; treenode submit --gpus 1 --name s -- sh job.sh
+		printf '%s\n' '#!/bin/sh' '[ $# = 1 ] || exec "$0" again' 'echo 4-$0-$1 >>ran' >job.sh; chmod +x job.sh; treenode submit --gpus 1 --name s -- ./job.sh
 		echo 'echo edited >>ran' >job.sh; rm sub/job.sh
 		treenode uncordon gpu-1; treenode wait s; cat treenode-*.log`)
-	l.expectRan(t, "1-a-sub/job.sh-sub", "1-b-sub/job.sh-sub", "2-a-sub/job.sh-sub", "2-b-sub/job.sh-sub", "3-job.sh")
+	l.expectRan(t, "1-a-sub/job.sh-sub", "1-b-sub/job.sh-sub", "2-a-sub/job.sh-sub", "2-b-sub/job.sh-sub", "3-job.sh", "4-./job.sh-again")
 	if strings.Contains(got, "has changed") {
 		t.Errorf("got %q, want no warning of a change", got)
 	}

@@ -1,6 +1,7 @@
 package runcmd
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -59,6 +60,9 @@ func writeShellScript(o *dispatch.Start, env []string) (f scriptFile, args []str
 		path, _ := o.Needs.Find(program) // the start reports a missing shell
 		return path
 	})
+	if present, err := os.ReadFile(string(o.Shell.Path)); err != nil || !bytes.Equal(present, o.ShellScript) {
+		launch = launch.ForChangedFile(o.ShellScript)
+	}
 	err = f.writePrivate(filepath.Base(name), launch.Text, env)
 	return f, launch.Args(f.path), err
 }
@@ -85,7 +89,7 @@ func (f *scriptFile) writePrivate(name string, text []byte, env []string) (err e
 
 // createScript never follows a link, because others may be able to write in the directory.
 func createScript(path string, script []byte) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700) //nolint:gosec // a script may run itself
 	if err != nil {
 		return err
 	}

@@ -119,7 +119,7 @@ func TestScriptFileIsPrivateAndNeverReplacesAFile(t *testing.T) {
 	if first, second := createScript(path, []byte("secret")), createScript(path, nil); first != nil || !errors.Is(second, os.ErrExist) {
 		t.Fatalf("got the errors %v and %v, want only the second call to fail", first, second)
 	}
-	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 {
-		t.Errorf("got the file %v and the error %v, want the mode 0600", info, err)
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o700 {
+		t.Errorf("got the file %v and the error %v, want the mode 0700", info, err)
 	}
 }

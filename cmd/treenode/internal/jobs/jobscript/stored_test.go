@@ -69,13 +69,13 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 		{"bash", "bash -u DIR/job.sh", bash + posix},
 		{"bash", "DIR/job.sh", "#!/usr/bin/env bash\n" + bash + posix},
 		{"zsh", "zsh -e DIR/job.sh", posix},
+		{"bash", "sh DIR/job.sh", `[ -n "$BASH_VERSION" ] || exec bash "$0" "$@"` + "\n" + bash + posix},
+		{"bash", "DIR/job.sh", "#!/bin/bash\n" + `[ -n "$AGAIN" ] || exec env AGAIN="$0" "${BASH_SOURCE[0]}" "$@"` + "\n" + bash + posix},
+		{"flock", "DIR/job.sh", "#!/bin/sh\n" + `[ "$LOCKED" = "$0" ] || exec env LOCKED="$0" flock -n "$0" "$0" "$@"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `tail -n 1 "$0"; flock -n "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 	} {
 		t.Run(c.command, func(t *testing.T) {
-			if _, err := exec.LookPath(c.shell); err != nil && c.shell == "zsh" {
-				t.Skip("zsh is optional")
-			} else if err != nil {
-				slowtest.Unable(t, err.Error())
-			}
+			slowtest.NeedProgram(t, c.shell)
 			t.Chdir(t.TempDir())
 			write := func(path, text string) {
 				if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700)); err != nil {
@@ -103,7 +103,7 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 			launch := l.Launch(args, args[l.Script], []byte(c.text), func(program string) string {
 				path, _ := exec.LookPath(program)
 				return path
-			})
+			}).ForChangedFile([]byte(c.text))
 			path := filepath.Join(t.TempDir(), "job.sh")
 			write(path, string(launch.Text))
 			if got := run(launch.Args(path)); got != want {
