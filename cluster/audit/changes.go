@@ -4,6 +4,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/secret"
 )
 
 // Value is a value that a command changed. See tree.Change, which also defines the
@@ -69,10 +70,11 @@ func (r *Record) appendChanges(t *tree.Touched, budget int, wanted func(tree.Cha
 	return omitted
 }
 
+// valueOf hides tokens, which somebody may have pasted into any name or text.
 func valueOf(c tree.Change) Value {
 	return Value{
-		Kind: string(c.Kind), Provider: uuidString(c.Provider), Name: c.Name, Consumer: uuidString(c.Consumer),
-		Class: c.Class, Field: c.Field, Before: c.Before, After: c.After,
+		Kind: string(c.Kind), Provider: uuidString(c.Provider), Name: secret.RedactIfToken(c.Name), Consumer: uuidString(c.Consumer),
+		Class: c.Class, Field: c.Field, Before: secret.RedactIfToken(c.Before), After: secret.RedactIfToken(c.After),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/usertoken"
 )
 
 // applyOps applies each operation to a new state machine at the given level, and
@@ -100,6 +101,25 @@ func TestChangesAreBounded(t *testing.T) {
 			line, _, err := appendLine(nil, lineHash{}, &r)
 			if err != nil || len(line) > maxLine {
 				t.Errorf("%d hosts, record %d: a line of %d bytes, %v", c.hosts, i, len(line), err)
+			}
+		}
+	}
+}
+
+func TestTokensAreHidden(t *testing.T) {
+	const likeKey = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY="
+	for text, want := range map[string]string{usertoken.New(): "[secret]", likeKey: likeKey} {
+		records := applyOps(t, fsm.Level,
+			tree.Populate{Providers: []tree.PopulateProvider{{NewUUID: tree.UUID{1}, Name: text}}},
+			tree.CordonProvider{Provider: tree.ByName(text), Reason: "ask " + text},
+			tree.RemoveProvider{Provider: tree.ByName(text)})
+		got := fmt.Sprintf("%+v", records)
+		if strings.Contains(got, text) != (text == want) {
+			t.Errorf("got %s, want %s for each %s", got, want, text)
+		}
+		for _, part := range []string{"provider:" + want, "Name:" + want, "Before:" + want, "After:ask " + want} {
+			if !strings.Contains(got, part) {
+				t.Errorf("got %s, want %q in it", got, part)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/secret"
 )
 
 // Limits on the targets in a line.
@@ -118,7 +119,7 @@ func (r *Record) addTarget(kind, name string) {
 		r.More++
 		return
 	}
-	if t := truncateTarget(kind + ":" + name); !slices.Contains(r.Targets, t) {
+	if t := truncateTarget(kind + ":" + secret.RedactIfToken(name)); !slices.Contains(r.Targets, t) {
 		r.Targets = append(r.Targets, t)
 	}
 }

@@ -62,6 +62,14 @@ func Redact(text string) string {
 	return text
 }
 
+// RedactIfToken is like Redact, but keeps a text without a token: a valid name may look like a key.
+func RedactIfToken(text string) string {
+	if !HasToken(text) {
+		return text
+	}
+	return Redact(text)
+}
+
 // RedactError returns an error that wraps err, which must not be nil, and whose message is redacted.
 func RedactError(err error) error { return redactedError{err} }
 
