@@ -33,8 +33,14 @@ func (m *Membership) founderCount() int {
 		return max(m.BootstrapExpect, len(m.Join))
 	}
 	responses, problems := m.Roster.GreetAll(m.Join)
-	others := slices.DeleteFunc(responses, func(p peer.Hello) bool { return p.RaftID == m.Self })
-	return 1 + len(others) + len(problems)
+	count := len(m.Join) // each is one node, even if its name also has an IP address at which nothing listens
+	if count == 1 {
+		count = len(responses) + len(problems)
+	}
+	if !slices.ContainsFunc(responses, func(p peer.Hello) bool { return p.RaftID == m.Self }) {
+		count++
+	}
+	return count
 }
 
 // revokeExemption removes an exemption from the join token requirement, or a token, if

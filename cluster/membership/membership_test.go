@@ -97,6 +97,9 @@ func (w *fakeCluster) GreetAll(addresses []string) (responses []peer.Hello, prob
 	}
 	problems = map[string]error{}
 	for _, addr := range addresses {
+		if addr == dualStack {
+			addr, problems["[::2]:1"] = "n2:1", errors.New("no response")
+		}
 		if h, ok := w.nodes[addr]; ok {
 			responses = append(responses, h)
 		} else {
@@ -108,6 +111,9 @@ func (w *fakeCluster) GreetAll(addresses []string) (responses []peer.Hello, prob
 
 // allNodes is a name with the addresses of n1 to n3.
 const allNodes = "nodes:1"
+
+// dualStack is a name with the address of n2, and another at which nothing listens.
+const dualStack = "n2.example:1"
 
 func (w *fakeCluster) Absent(_ context.Context, servers []raft.Server, _ uint64) map[raft.ServerID]string {
 	absent := map[raft.ServerID]string{}
@@ -201,6 +207,7 @@ func TestFoundersJoinWithoutBootstrapExpect(t *testing.T) {
 		"one name":        {allNodes},
 		"all nodes":       {"n1:1", "n2:1", "n3:1"},
 		"the other nodes": {"n2:1", "n3:1"},
+		"dual stack":      {"n1:1", dualStack, "n3:1"},
 	} {
 		t.Run(name, func(t *testing.T) { testFoundersJoin(t, join) })
 	}
