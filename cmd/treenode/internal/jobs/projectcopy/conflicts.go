@@ -5,8 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file finds the results that a successor's copy would lose. The package's comment has the rule.
@@ -107,17 +110,17 @@ func (h *history) isLost(name string, older, newer *source) bool {
 	if len(losers) == 0 || len(winners) == 0 {
 		return false
 	}
-	if slices.ContainsFunc(winners, func(r Run) bool { return r.IsRetry }) && isRenumbered(name, older) {
+	if slices.ContainsFunc(winners, func(r Run) bool { return r.hasRenumbered(name, older, newer) }) {
 		return !sameBytes(older.original(name), newer.original(name))
 	}
 	isRepeated := slices.ContainsFunc(losers, func(loser Run) bool { return slices.ContainsFunc(winners, loser.isRepeatedBy) })
-	return !hasOthers && !isRepeated && !isLogName(name) && !sameBytes(older.original(name), newer.original(name))
+	return !hasOthers && !isRepeated && !routineName.MatchString(name) && !sameBytes(older.original(name), newer.original(name))
 }
 
 // isOverwritten reports whether a late file was created by a predecessor.
 func (h *history) isOverwritten(name string, s *source) bool {
-	creators, hasOthers := h.runningAt(s, created(s.inCopy(name)))
-	return len(creators) > 0 && !hasOthers && !isLogName(name) && isResult(s, name)
+	creators, hasOthers := h.runningAt(s, s.firstCreated(name))
+	return len(creators) > 0 && !hasOthers && !routineName.MatchString(name) && isResult(s, name)
 }
 
 // isRepeatedBy reports whether another job is a later run of the same work, whose results are meant to replace those of r.
@@ -132,8 +135,9 @@ func isResult(s *source, name string) bool {
 		!slices.ContainsFunc(strings.Split(name, "/"), cacheName.MatchString)
 }
 
-// isLogName reports whether a name is that of a log, which every job of a program may overwrite.
-func isLogName(name string) bool { return filepath.Ext(name) == ".log" }
+// routineName matches the files that every job of a program may write anew: logs, locks, and the description of MLflow's
+// default experiment, which has the time of its creation.
+var routineName = lazyregexp.New(`\.(log|lock)$|(^|/)mlruns/0/meta\.yaml$`)
 
 // sameBytes is sameContent, but reads nothing if the sizes differ.
 func sameBytes(a, b string) bool {
@@ -145,11 +149,32 @@ func sameBytes(a, b string) bool {
 // secondDirs maps the first directory that Lightning or YOLO numbers by itself to the second.
 var secondDirs = map[string]string{"version_0": "version_1", "exp": "exp2", "train": "train2"}
 
-// isRenumbered reports whether an entry is in the first of a series of numbered directories, of which the copy has more.
-// A retry in a new copy begins that series again, whichever number its failed attempt had.
-func isRenumbered(name string, s *source) bool {
-	for dir := filepath.Dir(name); dir != "."; dir = filepath.Dir(dir) {
-		if second, ok := secondDirs[filepath.Base(dir)]; ok && isDir(s.inCopy(filepath.Join(filepath.Dir(dir), second))) {
+// firstInSeries matches a name whose number is 0 or 1, such as run_0 or result1.json.
+var firstInSeries = lazyregexp.New(`^(|.*[^\d.])([01])(|\.[a-z]\w*)$`)
+
+// hasRenumbered reports whether r is a retry that has begun a series of numbered entries again, and name is at or below the first
+// of them. A program that takes the first free number does so in a new copy, whichever number its failed attempt had.
+func (r Run) hasRenumbered(name string, older, newer *source) bool {
+	for ; r.IsRetry && name != "."; name = filepath.Dir(name) {
+		dir, base := filepath.Split(name)
+		if second, ok := secondDirs[base]; ok && isDir(older.inCopy(dir+second)) {
+			return true
+		}
+		parts := firstInSeries.FindStringSubmatch(base)
+		if parts == nil || r.Values == "" {
+			continue
+		}
+		stem, extension := parts[1]+parts[2], parts[3]
+		if slices.ContainsFunc(strings.Fields(r.Values), func(value string) bool { return strings.HasSuffix(stem, value) }) {
+			continue // the number is the job's own, as in seed_1
+		}
+		// A series that one job writes, such as that of its epochs, is no longer in the failed attempt's copy than in the retry's.
+		numbered := func(n int) string { return dir + parts[1] + strconv.Itoa(n) + extension }
+		n := int(parts[2][0] - '0')
+		for exists(newer.inCopy(numbered(n))) {
+			n++
+		}
+		if exists(older.inCopy(numbered(n))) {
 			return true
 		}
 	}

@@ -27,18 +27,19 @@ const (
 	maxListed = 10
 
 	// nameDigits is how much of the digest is in the name of a copy.
-	nameDigits    = 12
-	logDirSuffix  = ".logs"
-	stateDir      = ".treenode-copy"
-	manifestFile  = stateDir + "/manifest"
-	sumsFile      = stateDir + "/sums"
-	conflictsFile = stateDir + "/conflicts"
-	changesPrefix = stateDir + "/changed-"
-	startedPrefix = stateDir + "/started-"
-	inheritedList = stateDir + "/inherited"
-	sharedDir     = stateDir + "/shared"
-	importsDir    = stateDir + "/imports"
-	marksDir      = stateDir + "/marks"
+	nameDigits      = 12
+	logDirSuffix    = ".logs"
+	stateDir        = ".treenode-copy"
+	manifestFile    = stateDir + "/manifest"
+	sumsFile        = stateDir + "/sums"
+	conflictsFile   = stateDir + "/conflicts"
+	changesPrefix   = stateDir + "/changed-"
+	startedPrefix   = stateDir + "/started-"
+	endStatesPrefix = stateDir + "/files-"
+	inheritedList   = stateDir + "/inherited"
+	sharedDir       = stateDir + "/shared"
+	importsDir      = stateDir + "/imports"
+	marksDir        = stateDir + "/marks"
 )
 
 // Copy identifies the copy in which a job runs. Orders store it as JSON, so paths are bytes. It is immutable.

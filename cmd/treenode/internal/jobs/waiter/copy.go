@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -164,6 +165,9 @@ func (j *waitingJob) addResult(results *dispatch.Results, earlier *wire.Job, run
 	switch o := j.server.dir.find(earlier.ID); {
 	case o != nil && o.Job.Copy != nil:
 		mark.Project = o.Job.Copy.Project
+		if run.IsRetry {
+			mark.Run.Values = strings.Join(slices.Sorted(maps.Values(o.ValueMap())), " ")
+		}
 		earlier.Machine = cmp.Or(earlier.Machine, o.LastMachine)
 		results.Copies = appendNew(results.Copies, o.Job.Copy.Path())
 	case o == nil && earlier.User == j.Self.User:

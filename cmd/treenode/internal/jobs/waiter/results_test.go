@@ -67,7 +67,8 @@ func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) 
 		for n := 1; n <= 6; n++ {
 			o := newOrder(j.server, n, 1)
 			o.Job.Copy = &projectcopy.Copy{Project: []byte("/project")}
-			s.must(j.server.dir.writeOrder(o, j.server.dir.disk.Write))
+			o.Values = []order.Value{{Name: "lr", Text: []byte("0.1")}, {Name: "seed", Text: []byte("2")}}
+			j.server.dir.retire(*o)
 		}
 		j.ResultsFile = "results"
 		writeFile(s.t, j.server.dir.path(filesDir, j.ResultsFile), "00000001 00000002 00000005 00000006")
@@ -80,6 +81,9 @@ func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) 
 		for _, mark := range got.Marks {
 			if want := mark.Job != idOf(1); mark.Run.IsRetry != want {
 				s.t.Errorf("job %s is a retry: got %t, want %t", mark.Job, mark.Run.IsRetry, want)
+			}
+			if want := "0.1 2"; mark.Run.IsRetry && mark.Run.Values != want {
+				s.t.Errorf("job %s: got the values %q, want %q", mark.Job, mark.Run.Values, want)
 			}
 			if want := first.Jobs[0].SubmittedAt.UnixMilli(); mark.Job == idOf(4) && mark.Run.Submitted != want {
 				s.t.Errorf("got the submission at %d for the second retry, want that of its first attempt, %d", mark.Run.Submitted, want)
