@@ -27,7 +27,7 @@ var foreignText = map[string]string{
 	"cmd/treenode/internal/jobs/dispatch/ssh.go":   "the messages of ssh",
 	"cmd/treenode/internal/host/guard/scope.go":    "the stored description of a job's unit",
 	"cluster/raftfix/log.go":                       "log lines of hashicorp/raft",
-	"cmd/treenode/internal/host/container/stop.go": "the output of docker --version",
+	"cmd/treenode/internal/host/container/stop.go": "the version and an error of Podman",
 	"cmd/treenode/internal/host/nvsmi/health.go":   "the output of nvidia-smi",
 	"cmd/treenode/internal/host/nvsmi/report.go":   "the output of nvidia-smi",
 }

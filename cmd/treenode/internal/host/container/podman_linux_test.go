@@ -64,17 +64,20 @@ func TestPodmanAsDocker(t *testing.T) {
 	for _, c := range []struct {
 		name, script string
 		// outlives is set if the container runs on after the docker command, as after kill -9 of that command.
-		outlives    bool
+		outlives bool
+		// isKilled is set if the container and its conmon get SIGKILL, as they do after a job's grace period.
+		isKilled    bool
 		wantOutput  string
 		wantReports int
 	}{
 		{name: "a container that ends", script: "echo /dev/GPU-* $CUDA_VISIBLE_DEVICES", wantOutput: "/dev/GPU-a /dev/GPU-b 0,1"},
 		{name: "a container that runs on", script: "exec sleep 600", outlives: true, wantReports: 1},
+		{name: "a container that is killed with conmon", script: "exec sleep 600", outlives: true, isKilled: true},
 	} {
 		var reports []string
 		job := Job{Show: func([]string) {}, Report: func(text string) { reports = append(reports, text) }}
 		run := func(command process.Command, _ process.Control) (process.Result, error) {
-			args := slices.Concat([]string{dir + "/docker", "run", fmt.Sprint("--detach=", c.outlives)}, command.Args[2:])
+			args := slices.Concat([]string{dir + "/docker", "run", fmt.Sprint("--detach=", c.outlives), fmt.Sprint("--rm=", c.isKilled), "--label=case=" + c.name}, command.Args[2:])
 			for i, arg := range args { // Podman looks for the descriptions of real GPUs only in the system's directories
 				if uuid, ok := strings.CutPrefix(arg, cdiPrefix); ok {
 					args[i] = "/dev/null:/dev/" + uuid
@@ -83,12 +86,16 @@ func TestPodmanAsDocker(t *testing.T) {
 			if got := call(args...); !strings.Contains(got, c.wantOutput) {
 				t.Errorf("%s: got the output %q, want %q", c.name, got, c.wantOutput)
 			}
+			if c.isKilled {
+				call("sh", "-ec", `set -- $(podman inspect --latest --format '{{.State.ConmonPid}} {{.State.Pid}}'); kill -KILL "$@"
+					while grep -qs '^State:.[^Z]' /proc/$2/status; do :; done`)
+			}
 			return process.Result{Terminated: true}, nil
 		}
 		args := []string{"docker", "run", "--gpus", "all", "--no-hosts", "-v", "/usr:/usr:ro", "trainer", "/bin/sh", "-c", c.script}
 		_, err := job.Run(process.Command{Args: args, Env: env}, process.Control{}, run)
 		noError(t, err)
-		if running := call("podman", "ps", "--quiet"); running != "" || len(reports) != c.wantReports {
+		if running := call("podman", "ps", "--quiet", fmt.Sprint("--all=", c.isKilled), "--filter=label=case="+c.name); running != "" || len(reports) != c.wantReports {
 			t.Errorf("%s: got the running containers %q and the reports %q, want no container and %d reports", c.name, running, reports, c.wantReports)
 		}
 	}

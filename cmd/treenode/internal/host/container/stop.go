@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -68,6 +69,10 @@ func (g *group) isPodman() bool {
 // endedStates are the states of a container without processes. Only Podman has "stopped".
 var endedStates = []string{"exited", "dead", "stopped"}
 
+// staleState is in Podman's error for a signal to a container that it lists as running, but that has ended. Podman learns of
+// the end from conmon, which is one of the job's processes, and so gets SIGKILL together with the container.
+const staleState = "container state improper: stopped"
+
 // unfinished returns the state of each container that has not ended, by its ID.
 func (g *group) unfinished() (map[string]string, error) {
 	out, err := g.call("ps", "--all", "--filter", "label="+g.label, "--format", "{{.ID}} {{.State}}")
@@ -84,10 +89,11 @@ func (g *group) unfinished() (map[string]string, error) {
 // stop sends SIGTERM to the containers, and SIGKILL from the deadline on. It returns when all have ended, or after
 // maxOutage without a response. It removes no container that has run, because such a container may hold the job's results.
 func (g *group) stop(kill *deadline) {
-	sent, reported := map[string]string{}, map[string]bool{}
+	sent, reported, stale := map[string]string{}, map[string]bool{}, map[string]bool{}
 	var killing time.Time // when SIGKILL became due
 	for responded := time.Now(); ; time.Sleep(pollInterval) {
 		states, err := g.unfinished()
+		maps.DeleteFunc(states, func(id, _ string) bool { return stale[id] })
 		switch {
 		case err != nil && time.Since(responded) < maxOutage:
 			continue
@@ -108,10 +114,15 @@ func (g *group) stop(kill *deadline) {
 			switch {
 			case state == "created", state == "initialized": // the daemon may be about to start the container
 				_, err = g.call("rm", "--force", id)
-			case state != "removing" && sent[id] != signal:
-				if _, err = g.call("kill", "--signal", signal, id); err == nil {
+			case state != "removing" && (sent[id] != signal || signal == "SIGKILL"): // only a further call finds a stale state
+				switch _, err = g.call("kill", "--signal", signal, id); {
+				case err == nil && sent[id] != signal:
 					sent[id] = signal
 					g.report("sent " + signal + " to the job's container " + id)
+				case err != nil && strings.Contains(err.Error(), staleState):
+					stale[id] = true
+					g.finishRemoval(id)
+					continue
 				}
 			}
 			if !killing.IsZero() && time.Since(killing) >= killTimeout && !reported[id] {
@@ -119,6 +130,18 @@ func (g *group) stop(kill *deadline) {
 				g.report(describeSurvivor(id, state, err))
 			}
 		}
+	}
+}
+
+// finishRemoval removes a container with a stale state if it was started with --rm.
+func (g *group) finishRemoval(id string) {
+	out, err := g.call("inspect", "--format", "{{.HostConfig.AutoRemove}}", id)
+	if err != nil || strings.TrimSpace(out) != "true" { // the container may be gone already
+		return
+	}
+	_, _ = g.call("stop", "--time", "0", id) // Podman 4.3 can't remove the container before this, whether or not it succeeds
+	if _, err := g.call("rm", "--force", id); err != nil {
+		g.report("warning: the job's container " + id + " has ended, but is not removed: " + err.Error())
 	}
 }
 
