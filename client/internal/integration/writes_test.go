@@ -24,7 +24,7 @@ import (
 
 // reads lists the methods that take a context and change nothing. All others must be in writes.
 var reads = strings.Fields(`
-	Client.Aggregates Client.Allocations Client.AllocationsPage Client.Audit Client.AuditPage Client.Backup Client.Changed
+	Client.Aggregates Client.Allocations Client.AllocationsPage Client.Audit Client.AuditPage Client.Backup Client.PlainBackup Client.Changed
 	Client.Cluster Client.Consumer Client.Consumers Client.ConsumersOf Client.ConsumersOfPage Client.ConsumersPage
 	Client.DescribeClaim Client.Devices Client.Digest Client.Explain Client.Find Client.Fit Client.FitAfter Client.FlavorFits
 	Client.FollowConsumers Client.HasSharingProvider Client.History Client.HistoryPage Client.HoldOf Client.Holds

@@ -198,7 +198,7 @@ func writeFlags(b *strings.Builder, cmd *cobra.Command) {
 func describedAt(cmd *cobra.Command, f *pflag.Flag) string {
 	sameIn := func(command string) bool {
 		other := lookupFlag(cmd.Root(), command, f.Name)
-		return other != nil && other.Usage == f.Usage && other.DefValue == f.DefValue && other.Shorthand == f.Shorthand
+		return other != nil && other.Usage == f.Usage && other.DefValue == cmd.Flag(f.Name).DefValue && other.Shorthand == f.Shorthand
 	}
 	for _, s := range sharedFlags {
 		if s.name == f.Name && sameIn(s.command) && cmd.Name() != "connection" {
