@@ -24,6 +24,9 @@ func TestScriptThatOnlyStartsItsWorkFails(t *testing.T) {
 		l.expectOutput(t, `id=$(treenode submit -q --gpus 1 `+args+`); treenode wait $id || treenode logs $id`,
 			`add "wait"`, `has failed: its script ended without "wait"`, "exit code 143")
 	}
+	for _, command := range []string{"run", "submit --attach"} {
+		l.expectOutput(t, `treenode `+command+` --gpus 1 -- sh -c '(sleep 600; touch model) &' </dev/null || echo code $?`, `ended without "wait"`, "code 143")
+	}
 	l.must(t, "work", "treenode wait monitored")
 }
 

@@ -42,7 +42,7 @@ type work struct {
 	isDetached bool
 	// slept is how long the script has slept since it started the work.
 	slept time.Duration
-	// awaited is set for a sleep that is the time limit of this work, unless the script then looks at a log.
+	// awaited is set for a sleep that is the time limit of this work, unless the script then reports on the work.
 	awaited *work
 }
 
@@ -51,6 +51,15 @@ func isMonitor(stmt *syntax.Stmt) bool {
 	return calls(stmt, statusCommands+" tail") && onlyCalls(&syntax.Stmt{Cmd: stmt.Cmd}, func(cmd *syntax.CallExpr) bool {
 		return len(cmd.Args) == 0 || isListed(builtins+" "+statusCommands+" "+viewers+" sleep", cmd.Args[0].Lit())
 	})
+}
+
+// isTimer reports whether a statement only sleeps.
+func (s *shell) isTimer(stmt *syntax.Stmt) bool {
+	cmd, ok := stmt.Cmd.(*syntax.CallExpr)
+	if !ok || len(cmd.Args) == 0 {
+		return false
+	}
+	return unwrap(s.expand(cmd.Args...)).args[0] == "sleep"
 }
 
 // isFollowOption reports whether an option makes tail wait for more lines.
@@ -74,12 +83,14 @@ func (s *shell) noteWork(at place, args []string) {
 		s.notePeek()
 	case !at.writesFile && (isListed(viewers, name) || (name == "sed" && slices.Contains(args, "-n"))):
 		s.notePeek()
-	case !isListed(builtins+" "+statusCommands, args[0]):
+	case isListed("echo printf "+statusCommands, name):
+		s.notePeek()
+	case !isListed(builtins, args[0]):
 		s.noteForeground(at)
 	}
 }
 
-// notePeek follows a look at a log. A sleep before it has only given the work time to start.
+// notePeek follows a message, or a look at a log. A sleep before it has only given the work time to start.
 func (s *shell) notePeek() {
 	if s.lastWork != nil && s.lastWork.awaited != nil {
 		s.lastWork = s.lastWork.awaited
@@ -133,7 +144,7 @@ func (s *shell) loop(at place, body []*syntax.Stmt) {
 }
 
 func (c *checker) finishBackground() {
-	if c.lastWork == nil || !c.lastWork.inBackground || c.job.HasInput {
+	if c.lastWork == nil || !c.lastWork.inBackground {
 		return
 	}
 	c.report.LacksWait, c.report.Pauses = true, c.lastWork.slept

@@ -31,7 +31,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"for i in 1 2; do train $i & sleep $gap; done", "while read i; do train $i & sleep 5m; done <list", "a & sleep 30; b & /bin/sleep 0.5; date",
 			"train & sleep 2; kill -0 $! && echo started", "train & sleep 5; nvidia-smi",
 			"train & sleep 3; tail log", "train & sleep 60; cat log | grep -i error; ls", "train & head -n 5 log", "train & sleep 10", "nohup train & sleep 30",
-			"train & timeout 30 tail -f log", "train & sed -n 1,5p log",
+			"train & timeout 30 tail -f log", "train & sed -n 1,5p log", "train & sleep 20; echo x", "train & sleep 2m; nvidia-smi",
 			`train & echo "$(wc -l <log)"`, "train & nvidia-smi -l 1 >gpu.log &",
 		},
 		"": {
@@ -39,7 +39,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"f() { train; }; f & f", "bash start.sh; train", "unused() { train & }", "a && b &>log", "bash -ic true",
 			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
 			"train & tail -f log", "train & tail --pid=$! -n 5 -F log", "monitor & cat a b >all", "server & sleep 8h; cat log", "nvidia-smi -l 1 >log & sleep 5; cat log",
-			"while sleep 1; do date; done >log & sleep 12; tail log",
+			"while sleep 1; do date; done >log & sleep 12; tail log", "server & sleep 8h; echo x", "server & sleep 30; echo x; kill $!",
 			"monitor & sleep 12", "a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
 			"nap() { sleep 1; }; nap; train & until [ -e end ]; do nap; done", "train & while pgrep train; do date; sleep 1; done",
 		},
@@ -48,7 +48,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			expect(t, scriptJob(script), want)
 		}
 	}
-	expect(t, Job{Args: []string{"bash", "start.sh"}, HasInput: true}, "")
+	expect(t, Job{Args: []string{"bash", "start.sh"}, HasInput: true}, `warning: add "wait"`)
 }
 
 func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {

@@ -248,7 +248,7 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	default:
 		s.children(at, cmd)
 	}
-	if stmt.Background && isMonitor(stmt) {
+	if stmt.Background && (isMonitor(stmt) || (s.job.HasInput && s.isTimer(stmt))) {
 		s.lastWork, s.pauses = lastWork, pauses
 	} else if stmt.Background {
 		s.lastWork = &work{at: at, inBackground: true, followsPause: pauses > 0, isDetached: calls(stmt, "nohup setsid")}

@@ -89,14 +89,13 @@ func (r *runner) outcome(ctx context.Context) *outcome {
 	return o
 }
 
-// failIfWorkWasLeft fails a job in the background whose script has only started its work, which was then stopped. It
-// reads the script again, because the file may have changed since the submission.
+// failIfWorkWasLeft fails a job whose script has only started its work, which was then stopped. It reads the script again,
+// because the file may have changed since the submission. A command on an existing claim is no job, and keeps its exit code.
 func (r *runner) failIfWorkWasLeft() {
-	isInBackground := r.role == accepting && !r.hasCaller()
-	if !isInBackground || r.result.LeftAfter == 0 || r.result.Code != 0 || r.result.Terminated {
+	if r.role == runningOnClaim || r.result.LeftAfter == 0 || r.result.Code != 0 || r.result.Terminated {
 		return
 	}
-	script := jobscript.Check(jobscript.Job{Args: r.Args})
+	script := jobscript.Check(jobscript.Job{Args: r.Args, HasInput: r.role == runningHere || r.hasCaller()})
 	if script.LacksWait && r.result.LeftAfter <= maxLaunchTime+script.Pauses {
 		r.lacksWait, r.result.Code = true, codeTerminated
 		r.warn("the job has failed: %s", reasonLacksWait)

@@ -12,7 +12,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-func TestOnlyAJobInTheBackgroundFailsForAMissingWait(t *testing.T) {
+func TestJobFailsForAMissingWait(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*runner)
 		want   int
@@ -27,8 +27,10 @@ func TestOnlyAJobInTheBackgroundFailsForAMissingWait(t *testing.T) {
 		"the script waits": {func(r *runner) { r.Args[2] += " wait" }, 0},
 		"its own failure":  {func(r *runner) { r.result.Code = 3 }, 3},
 		"a shutdown":       {func(r *runner) { r.result.Terminated = true }, 0},
-		"attached":         {func(r *runner) { r.callerGone = make(chan struct{}) }, 0},
-		"run":              {func(r *runner) { r.role = runningHere }, 0},
+		"attached":         {func(r *runner) { r.callerGone = make(chan struct{}) }, codeTerminated},
+		"run":              {func(r *runner) { r.role = runningHere }, codeTerminated},
+		"run with a timer": {func(r *runner) { r.role, r.Args[2] = runningHere, "setsid sleep 80 &" }, 0},
+		"on a claim":       {func(r *runner) { r.role = runningOnClaim }, 0},
 	} {
 		r := &runner{role: accepting, RunOptions: RunOptions{Args: []string{"sh", "-c", "python train.py &"}}}
 		r.command = &command{done: make(chan struct{}), result: process.Result{LeftAfter: time.Second}}
