@@ -219,8 +219,8 @@ type place struct {
 	ignoresGPUs bool
 	// isChecked is set if the script acts on the statement's exit code.
 	isChecked bool
-	// acceptsEmpty is set if the statement may well work with an empty variable, as a test does. isReport is set if its
-	// output is only printed.
+	// acceptsEmpty is set if the statement may well work with an empty variable, as a test does. isReport is set if it
+	// does none of the job's work, as with a message or the trap for a signal.
 	acceptsEmpty, isReport bool
 	// choosesDefault is set inside a conditional statement that only assigns and prints.
 	choosesDefault bool

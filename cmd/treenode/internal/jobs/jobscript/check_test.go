@@ -91,7 +91,7 @@ func TestShellScripts(t *testing.T) {
 			`ls a/${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}`, `[ $SLURM_PROCID -gt 5 ] && exit; rm a/$SLURM_JOB_ID`,
 			`out=a/$SLURM_JOB_ID; [ -n "$DEBUG" ] && out=debug; rm -r $out`,
 		},
-		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd \"$SLURM_SUBMIT_DIR\" || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
+		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd $SLURM_SUBMIT_DIR || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
 		"refused: inner.sh uses":                               {"bash inner.sh", "bash -c './inner.sh'"},
 		"refused: $TREENODE_EACH_I": {
 			`train --seed $SLURM_ARRAY_TASK_ID`, `train a/$((SLURM_ARRAY_TASK_ID / 2))`,

@@ -130,6 +130,9 @@ func (s *shell) certainVariable(at place, name string) (value string, isSet bool
 		}
 		return s.args[n-1], true
 	}
+	if name == "#" && !at.inFunction && !strings.Contains(strings.Join(s.args, ""), unknown) {
+		return strconv.Itoa(len(s.args)), true
+	}
 	if f, ok := s.facts[name]; ok {
 		if !strings.HasPrefix(at.branch, f.branch) {
 			return unknown, true
@@ -227,7 +230,7 @@ func (s *shell) decideCall(at place, words []*syntax.Word) verdict {
 	return undecided
 }
 
-// decideTest decides the comparisons of strings that the command "test" has.
+// decideTest decides the comparisons of strings and numbers that the command "test" has.
 func decideTest(args ...string) verdict {
 	switch {
 	case strings.Contains(strings.Join(args, ""), unknown):
@@ -241,8 +244,20 @@ func decideTest(args ...string) verdict {
 		return matches(args[0], args[2])
 	case len(args) == 3 && args[1] == "!=":
 		return matches(args[0], args[2]).not()
+	case len(args) == 3:
+		return compareNumbers(args[0], args[1], args[2])
 	}
 	return undecided
+}
+
+func compareNumbers(left, operator, right string) verdict {
+	a, errLeft := strconv.Atoi(left)
+	b, errRight := strconv.Atoi(right)
+	result, ok := map[string]bool{"-eq": a == b, "-ne": a != b, "-lt": a < b, "-le": a <= b, "-gt": a > b, "-ge": a >= b}[operator]
+	if errLeft != nil || errRight != nil || !ok {
+		return undecided
+	}
+	return verdictOf(result)
 }
 
 // matches decides whether a value matches a pattern without wildcards.
@@ -289,7 +304,10 @@ func (s *shell) cases(at place, clause *syntax.CaseClause) {
 		if at.inLoop || slices.ContainsFunc(clause.Items, func(item *syntax.CaseItem) bool { return item.Op != syntax.Break }) {
 			v = undecided
 		}
-		s.statements(s.enter(at, isOpen.and(v), tested...), item.Stmts)
+		branch := s.enter(at, isOpen.and(v), tested...)
+		isOption := at.inLoop && strings.HasPrefix(s.literal(item.Patterns[0].Parts), "-") // the caller need not give it
+		branch.isDoubtful = branch.isDoubtful || isOption
+		s.statements(branch, item.Stmts)
 		isOpen = isOpen.and(v.not())
 	}
 }

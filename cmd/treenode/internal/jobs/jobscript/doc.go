@@ -3,7 +3,7 @@
 // that replace the job's GPUs, a sweep's placeholders, and work that is left to a daemon or in the background.
 //
 // It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
-// and the files that it names literally. Outside loops, it decides the conditions that compare known strings. It refuses a
+// and the files that it names literally. Outside loops, it decides the conditions that compare known values. It refuses a
 // command for a fault in a statement that is certain to run, or that removes files. A list of GPUs that is written out, and
 // a path of code, also count under a condition that it cannot decide. Other faults are warnings.
 //

@@ -39,6 +39,8 @@ type occurrence struct {
 	// program is the name of the command that the text is in, and isProgram is set if the text is that whole name.
 	program   string
 	isProgram bool
+	// isWord is set if the text is a whole word without quotes.
+	isWord bool
 }
 
 // occurrences returns where a script has a text, apart from comments and the names of variables.
@@ -59,6 +61,9 @@ func occurrences(file *syntax.File, text string) (found []occurrence) {
 		if before, _, ok := strings.Cut(value, text); ok && !strings.HasSuffix(before, "$") {
 			o := occurrenceAt(path)
 			o.line, o.isProgram = node.Pos().Line()+uint(strings.Count(before, "\n")), o.isProgram && value == text //nolint:gosec // a count is not negative
+			if w, ok := path[len(path)-2].(*syntax.Word); ok {
+				o.isWord = w.Lit() == text
+			}
 			found = append(found, o)
 		}
 		return true
@@ -124,7 +129,7 @@ func (c *checker) placeholders(at place, text []byte) {
 }
 
 // FirstMisread returns the first of the values that a shell would not take as plain text, if it replaced a placeholder in
-// its code. A value that is the whole command, or a list of options, is meant as code.
+// its code. A value that is the whole command, or a list of options or settings, is meant as code.
 func FirstMisread(code, placeholder string, values []string) (value string, found bool) {
 	const marker = "treenode_placeholder"
 	marked := strings.NewReplacer("$"+placeholder, "$"+placeholder, placeholder, marker).Replace(code)
@@ -156,7 +161,8 @@ func (o occurrence) misreads(value string) bool {
 	case strings.ContainsAny(value, "$`\"'\\;&|<>()*") || strings.HasPrefix(value, "#"):
 		return true
 	case strings.ContainsAny(value, " \t"):
-		return !strings.HasPrefix(value, "-")
+		isSettings := o.isWord && !slices.ContainsFunc(strings.Fields(value), func(word string) bool { return !strings.Contains(word, "=") })
+		return !strings.HasPrefix(value, "-") && !isSettings
 	case strings.ContainsAny(value, "?["): // a pattern that matches no file stays as it is
 		names, _ := filepath.Glob(value)
 		return len(names) > 0

@@ -17,6 +17,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"g=2; CVD=$g train", "CVD=$GIVEN train", "CVD=${GPU:-0} train", "bash on.sh 1", "for g in 0 1; do CVD=$g train & done; wait", "CVD=$(pick) train",
 			"echo $CVD; CVD=$(pick) train", "n=$(count $CVD); g=0; CVD=$g train", "f() { CVD=$1 train; }; f 0", "if [ ! -e model ]; then CVD=0 train; fi",
 			`if [ -n "$GIVEN" ]; then export CVD=$GIVEN; fi`, `[ -n "$SLURM_JOB_ID" ] || export CVD=0`, `case $GIVEN in 1) a;; 3) CVD=0 b;; esac`,
+			`[ $GIVEN -gt 2 ] && export CVD=0`, `[ $# -eq 0 ] && export CVD=0`, "for m in a b; do case $m in a) CVD=0 a;; esac; done",
 		},
 		"selects: starts a container": {
 			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
@@ -26,6 +27,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 		"warning: changes": {
 			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
 			`if [ "$CVD" = 7 ]; then export CVD=0; fi`, "[ -v CVD ] || export CVD=0", `[ -n "$TREENODE_JOB_ID" ] || export CVD=0`,
+			`while [ $# -gt 0 ]; do case $1 in --debug) export CVD=0;; esac; shift; done`,
 		},
 		"": {
 			"# export CVD=0", "CVD= train", "CVD=-1 train", "export CVD=$GPU", "g=-1; CVD=$g train", "bash on.sh -1", "echo CVD=0", "unused() { CVD=0 a; }", "exit; CVD=0 a",
@@ -36,6 +38,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			`docker run --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" x`, "docker run --gpus all -e CVD x", "docker run --gpus all -e CVD=$CVD x", "docker run x train --gpus 1",
 			"docker run --gpus all x treenode run -- train", "docker run --gpus all x nvidia-smi", "docker -H ssh://other run --gpus all x",
 			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x", "docker run $(image) --gpus 1", "CVD=0 nvidia-smi",
+			`debug=0; if [ $debug -eq 1 ]; then export CVD=0; fi`, `[[ $# -gt 0 ]] && export CVD=0`,
 		},
 	} {
 		for _, script := range scripts {
@@ -77,24 +80,27 @@ func TestPythonScriptThatSelectsGPUs(t *testing.T) {
 
 func TestVariablesOfAllSchedulers(t *testing.T) {
 	for want, scripts := range map[string][]string{
-		"refused: use $PWD": {"cd $PBS_O_WORKDIR", "cd ${SGE_O_WORKDIR}/run", "cd $LS_SUBCWD"},
+		"refused: use $PWD":       {"cd $PBS_O_WORKDIR", "cd ${SGE_O_WORKDIR}/run", "cd $LS_SUBCWD", `cd "$PBS_O_WORKDIR/run"`, `cd /tmp; cd "$PBS_O_WORKDIR"`},
+		"refused: the wrong task": {`name() { echo $1; }; train $(name $PBS_ARRAYID)`, `f() { echo $1; train $1; }; f $PBS_ARRAYID`},
 		"refused: for a path": {
-			"mkdir $PBS_JOBID", "rm -r a/$LSB_JOBID", "#$ -cwd\nrm -r a/$JOB_ID", "#PBS -l ncpus=1\ncd $TMPDIR", "#SBATCH -n 1\ncp a $TMPDIR/b",
+			"mkdir $PBS_JOBID", "rm -r a/$LSB_JOBID", "#$ -cwd\nrm -r a/$JOB_ID", "#PBS -l ncpus=1\ncd $TMPDIR", "#SBATCH -n 1\ncp a $TMPDIR/b", `cd "$SLURM_TMPDIR"`,
 		},
 		"refused: for an argument": {
 			"train --workers $SLURM_CPUS_PER_TASK", `train --threads="$NSLOTS"`, "n=$PBS_NP; mpirun -np $n train", "make -j$LSB_DJOB_NUMPROC",
+			"trap 'save $PBS_JOBID' EXIT",
 		},
 		"warning: not set here": {
 			"export OMP_NUM_THREADS=$NSLOTS", "env OMP_NUM_THREADS=$NSLOTS train", "train --name run-$PBS_JOBID", "scontrol show job $SLURM_JOB_ID", "cat $PBS_NODEFILE",
 			`echo "nodes: $(count $PBS_NODEFILE) $(wc -l <$PBS_NODEFILE)"`, "f() { train ${1:-1}; }; f $NSLOTS", `[ -n "$PBS_O_WORKDIR" ] && cd $PBS_O_WORKDIR`,
-			"if [ -e big ]; then train $NSLOTS; fi",
+			"if [ -e big ]; then train $NSLOTS; fi", `cd "$PBS_O_WORKDIR" || exit`, `log() { echo "$(date) $*" | tee -a log; }; log "$PBS_ARRAYID in $PBS_O_WORKDIR/"`,
+			`echo end | mail -s "task $SGE_TASK_ID" me`, "sacct -j 1_$SLURM_ARRAY_TASK_ID", "trap 'resubmit $SLURM_JOB_ID' USR1",
 		},
 		"warning: #PBS lines":  {"#PBS -N a\ncd ${TMPDIR:-/tmp}", "#PBS -N a\n. $CONF/env; cd $TMPDIR"},
 		"warning: #BSUB lines": {"#BSUB -n 4"},
 		"warning: #$ lines":    {"#$ -cwd\nJOB_ID=1; rm a/$JOB_ID"},
 		"": {
 			"cd ${PBS_O_WORKDIR:-.}", "rm -r a/$JOB_ID $TMPDIR/b", "cd $SGE_ROOT/$LSB_RELEASE/$PBS_SCRIPTS", "train ${NSLOTS:-1}", "echo $PBS_JOBID", "#$HOME\n#PBS is gone",
-			"if command -v qsub; then cd $PBS_O_WORKDIR; fi", "cd $PBS_O_HOME",
+			"if command -v qsub; then cd $PBS_O_WORKDIR; fi", "cd $PBS_O_HOME", "train $SLURM_EXTRA_ARGS",
 		},
 	} {
 		for _, script := range scripts {
@@ -113,6 +119,22 @@ func TestPathsFromWhichAScriptRunsCode(t *testing.T) {
 			if got := Check(scriptJob(script)).Paths; slices.Contains(got, Path{"line 1 of the script", home("p"), true}) != want {
 				t.Errorf("%s: got %v, want ~/p as a path of code: %v", script, got, want)
 			}
+		}
+	}
+}
+
+func TestListOfSettingsIsMeantToBeSplit(t *testing.T) {
+	for _, c := range []struct {
+		code, value string
+		want        bool
+	}{
+		{"train {x}", "lr=0.1 size=32", false},
+		{"train {x}", "lr=0.1 old", true},
+		{"train {x}", "a=1; b=2", true},
+		{"rm -r out/{x}", "lr=0.1 size=32", true},
+	} {
+		if _, got := FirstMisread(c.code, "{x}", []string{c.value}); got != c.want {
+			t.Errorf("%q with the value %q: got misread: %t, want %t", c.code, c.value, got, c.want)
 		}
 	}
 }

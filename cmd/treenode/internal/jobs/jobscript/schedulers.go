@@ -16,6 +16,9 @@ const IndexVariable = "SLURM_ARRAY_TASK_ID"
 // indexVariables are the names that the schedulers have for the index of a task in an array.
 var indexVariables = []string{IndexVariable, "PBS_ARRAYID", "PBS_ARRAY_INDEX", "LSB_JOBINDEX", "SGE_TASK_ID"}
 
+// directoryVariables name the directory of the submission.
+const directoryVariables = "SLURM_SUBMIT_DIR PBS_O_WORKDIR LS_SUBCWD SGE_O_WORKDIR"
+
 // schedulerCommands only ask a scheduler about a job, or change its record.
 const schedulerCommands = "bjobs checkjob qstat sacct scontrol seff squeue sstat"
 
@@ -29,6 +32,8 @@ var (
 		`|PBS_(O_[A-Z]+|ARRAY_?ID|ARRAY_INDEX|ENVIRONMENT|GPUFILE|JOB(DIR|FS|ID|NAME)|NODE(FILE|NUM)|NP|NCPUS|NGPUS|NUM_(NODES|PPN)|QUEUE|TASKNUM|VNODENUM|WALLTIME)` +
 		`|LS_SUBCWD|LSB_(JOB[A-Z_]+|DJOB_[A-Z]+|HOSTS|MCPU_HOSTS|MAX_NUM_PROCESSORS|QUEUE|OUTDIR|EXECCWD)` +
 		`|SGE_(O_[A-Z]+|TASK_[A-Z]+|CWD_PATH|STD(OUT|ERR)_PATH)|NSLOTS|PE_HOSTFILE)$`)
+	// optionsVariable matches a script's own variable for further options, which may well be empty.
+	optionsVariable = lazyregexp.New(`_(ARGS|FLAGS|OPTIONS|OPTS|PARAMS)$`)
 	// schedulerWord matches a name or a word that suggests a test for a scheduler.
 	schedulerWord = lazyregexp.New(`(?i)slurm|\b(pbs|lsf|sge)(\b|_)|\b(sbatch|srun|squeue|scontrol|sinfo|qsub|qstat|bsub|bjobs|aprun|blaunch|jsrun|pbsdsh)\b`)
 	// directive matches the start of a line with options for a scheduler.
@@ -58,7 +63,7 @@ func (c *checker) isUnset(name string) bool {
 	if _, inherited := c.lookupEnv(name); inherited || c.assigned[name] {
 		return false
 	}
-	return (c.ambiguous[name] && !c.hasUnknownCode) || (mayNameScheduler(name) && schedulerVariable.MatchString(name))
+	return (c.ambiguous[name] && !c.hasUnknownCode) || (mayNameScheduler(name) && schedulerVariable.MatchString(name) && !optionsVariable.MatchString(name))
 }
 
 // mayNameScheduler saves most scripts the compilation of the patterns for a scheduler's variables.
@@ -81,7 +86,7 @@ func (c *checker) equivalent(name string) string {
 		return "submit with --each i=1..N, and use $TREENODE_EACH_I"
 	case is("RESTART_COUNT"):
 		return "use $((TREENODE_PART - 1)), and submit with --requeue N"
-	case is("SUBMIT_DIR", "O_WORKDIR", "SUBCWD", "EXECCWD", "CWD_PATH"):
+	case isListed(directoryVariables, name), is("EXECCWD", "CWD_PATH"):
 		return "use $PWD, because a job starts in the directory of its submission"
 	case is("O_HOME"):
 		return "use $HOME"

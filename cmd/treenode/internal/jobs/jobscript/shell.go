@@ -334,8 +334,16 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		s.assign(prefix, a, true)
 	}
 	role := roleOfArguments(program)
-	if role == asArgument && s.functions[name].body != nil { // the function may have a default
+	switch f := s.functions[name]; {
+	case s.staysInDirectory(cmd):
+		s.word(at, cmd.Args[1], asText)
+		return
+	case f.body != nil && !at.isCaptured && onlyLogs(f.body):
+		role, at.isReport = asText, true
+	case f.body != nil && role == asArgument: // the function may have a default
 		role = asAnything
+	case isListed(messengers+" "+schedulerCommands, program):
+		at.isReport = true
 	}
 	for i, w := range cmd.Args {
 		if role == asArgument && i <= len(args)-len(unwrap(args).args) { // the program, and wrappers such as env
@@ -382,6 +390,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 	case "trap":
 		if len(args) > 2 {
 			at.name = "a trap in " + at.name
+			at.isReport = !slices.Contains(args[2:], "EXIT") && !slices.Contains(args[2:], "0")
 			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_")})
 		}
 	case "source", ".":
@@ -399,6 +408,21 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		}
 		s.noteDaemon(at, splitFields(cmd.Args, expanded))
 	}
+}
+
+// staysInDirectory reports whether a command is cd "$PBS_O_WORKDIR" or the like, in the directory of the submission.
+// Because of the quotes, cd gets an empty argument, with which it does not go to the home directory.
+func (s *shell) staysInDirectory(cmd *syntax.CallExpr) bool {
+	if len(cmd.Args) != 2 || cmd.Args[0].Lit() != "cd" || s.changedDir {
+		return false
+	}
+	_, isQuoted := cmd.Args[1].Parts[0].(*syntax.DblQuoted)
+	parts := flatten(cmd.Args[1].Parts)
+	if !isQuoted || len(parts) != 1 {
+		return false
+	}
+	p, ok := parts[0].(*syntax.ParamExp)
+	return ok && p.Exp == nil && isListed(directoryVariables, nameOf(p)) && s.isUnset(nameOf(p))
 }
 
 // splitFields splits those expanded words that a shell would make several arguments of.

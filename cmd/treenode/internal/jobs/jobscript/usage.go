@@ -134,6 +134,19 @@ func prints(cmd *syntax.CallExpr) bool {
 	return name == "echo" || (name == "printf" && cmd.Args[1].Lit() != "-v")
 }
 
+// messengers are the programs that send a message.
+const messengers = "logger mail mailx"
+
+// onlyLogs reports whether the body of a function only writes messages, to any place.
+func onlyLogs(body *syntax.Stmt) bool {
+	for node := range syntax.Preorder(body) {
+		if cmd, ok := node.(*syntax.CallExpr); ok && !prints(cmd) && (len(cmd.Args) == 0 || !isListed(messengers+" date hostname tee", cmd.Args[0].Lit())) {
+			return false
+		}
+	}
+	return true
+}
+
 // doesNoWork reports whether a command only assigns, tests or prints.
 func doesNoWork(cmd *syntax.CallExpr) bool {
 	return len(cmd.Args) == 0 || prints(cmd) || isTest(&syntax.Stmt{Cmd: cmd})
