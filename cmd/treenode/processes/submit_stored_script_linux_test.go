@@ -15,11 +15,15 @@ func TestShellScriptRunsAsItWasSubmitted(t *testing.T) {
 		done
 		echo 'echo 3-$0 >>ran' >job.sh; treenode submit --gpus 1 --name s -- sh job.sh
 		printf '%s\n' '#!/bin/sh' '[ $# = 1 ] || exec "$0" again' 'echo 4-$0-$1 >>ran' >job.sh; chmod +x job.sh; treenode submit --gpus 1 --name s -- ./job.sh
+		printf '%s\n' '#5' 'grep "^#" "$0" >>ran' >job.sh; treenode submit --gpus 1 --name s -- sh job.sh
 		echo 'echo edited >>ran' >job.sh; rm sub/job.sh
 		treenode uncordon gpu-1; treenode wait s; cat treenode-*.log`)
-	l.expectRan(t, "1-a-sub/job.sh-sub", "1-b-sub/job.sh-sub", "2-a-sub/job.sh-sub", "2-b-sub/job.sh-sub", "3-job.sh", "4-./job.sh-again")
+	l.expectRan(t, "1-a-sub/job.sh-sub", "1-b-sub/job.sh-sub", "2-a-sub/job.sh-sub", "2-b-sub/job.sh-sub", "3-job.sh", "4-./job.sh-again", "#5")
 	if strings.Contains(got, "has changed") {
 		t.Errorf("got %q, want no warning of a change", got)
+	}
+	if strings.Contains(got, "beside its script") {
+		t.Errorf("got %q, want the stored scripts to be removed", got)
 	}
 }
 

@@ -23,6 +23,8 @@ const removeScriptTimeout = 2 * time.Second
 // scriptFile is the copy of a script that a job runs.
 type scriptFile struct {
 	path string
+	// unchanged is the file in which the script reads its own text, or "".
+	unchanged string
 	// privateDir is the directory that was made for the file, or "".
 	privateDir string
 	// warning is not empty if the script will not find the directory that it expects.
@@ -60,11 +62,25 @@ func writeShellScript(o *dispatch.Start, env []string) (f scriptFile, args []str
 		path, _ := o.Needs.Find(program) // the start reports a missing shell
 		return path
 	})
+	var unchanged []byte
 	if present, err := os.ReadFile(string(o.Shell.Path)); err != nil || !bytes.Equal(present, o.ShellScript) {
-		launch = launch.ForChangedFile(o.ShellScript)
+		launch, unchanged = launch.ForChangedFile(o.ShellScript)
 	}
 	err = f.writePrivate(filepath.Base(name), launch.Text, env)
+	if err == nil && unchanged != nil {
+		err = f.writeUnchanged(unchanged)
+	}
 	return f, launch.Args(f.path), err
+}
+
+// writeUnchanged stores the text that a script gets if it reads its own file.
+func (f *scriptFile) writeUnchanged(text []byte) error {
+	f.unchanged = jobscript.UnchangedPath(f.path)
+	if err := cmp.Or(os.Mkdir(filepath.Dir(f.unchanged), 0o700), createScript(f.unchanged, text)); err != nil {
+		f.remove()
+		return fmt.Errorf("cannot store the job's script: %w", err)
+	}
+	return nil
 }
 
 // writePrivate stores a script in a new private directory below the TMPDIR of env.
@@ -110,6 +126,9 @@ func (f scriptFile) remove() (warning string) {
 	go func() {
 		defer close(result)
 		_ = os.Remove(f.path) // the job may have removed the file
+		if f.unchanged != "" {
+			_ = os.RemoveAll(filepath.Dir(f.unchanged))
+		}
 		if f.privateDir != "" && errors.Is(os.Remove(f.privateDir), os.ErrExist) {
 			result <- "warning: the job has written files beside its script. They are in " + f.privateDir + " on this machine, which the system may clean up"
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 
@@ -18,21 +17,39 @@ const (
 	// storedPathVariable has the path of the stored text. It is not exported.
 	storedPathVariable = "_treenode_script"
 	// fileReaders are the programs that use the content of an argument, as opposed to its name or its directory.
-	fileReaders = "awk cat cp flock grep head sed tail"
+	fileReaders = "awk cat cp grep head sed tail"
+	// ownFile stands for an argument that is the script's name.
+	ownFile = unknown + "/own"
+	// unchangedSuffix makes the name of the directory in UnchangedPath.
+	unchangedSuffix = ".submitted"
 )
+
+var optionOrNumber = lazyregexp.New(`^(-|[\d.]+$)`)
+
+// UnchangedPath returns where a script reads its own text, given the path of the file with Launch.Text. Both files have the
+// script's base name, which cp gives to a copy.
+func UnchangedPath(path string) string {
+	return filepath.Join(path+unchangedSuffix, filepath.Base(path))
+}
 
 // wholeOwnName matches the parameters that have the whole name of the script.
 var wholeOwnName = lazyregexp.New(`^\$(0|BASH_SOURCE|\{(0|BASH_SOURCE(\[0\])?)\})$`)
 
 // ForChangedFile returns how to run a script whose file no longer has the stored text. Only a script that runs or reads
 // itself is affected. Its Text is executable, and suits any shell, because the script may run itself with another one.
-func (l Launch) ForChangedFile(text []byte) Launch {
+// If the script reads itself, unchanged is the text that it must find at UnchangedPath.
+func (l Launch) ForChangedFile(text []byte) (_ Launch, unchanged []byte) {
 	uses := usesOfOwnFile(text)
 	if len(uses) == 0 {
-		return l
+		return l, nil
 	}
+	stored := text
 	for _, p := range slices.Backward(uses) {
-		text = slices.Concat(text[:p.Pos().Offset()], []byte("${"+storedPathVariable+"}"), text[p.End().Offset():])
+		path := "${" + storedPathVariable + "}"
+		if p.isRead {
+			path, unchanged = path+unchangedSuffix+"/${"+storedPathVariable+"##*/}", stored
+		}
+		text = slices.Concat(text[:p.Pos().Offset()], []byte(path), text[p.End().Offset():])
 	}
 	text, _ = withOwnName(text) // CanStore has checked the text
 	start := 0
@@ -41,11 +58,17 @@ func (l Launch) ForChangedFile(text []byte) Launch {
 	}
 	l.Text = slices.Concat(text[:start], []byte(storedPathVariable+"=$0; BASH_ARGV0="+singleQuote(l.name)+"; "), text[start:])
 	l.isSourced = false
-	return l
+	return l, unchanged
 }
 
-// usesOfOwnFile returns the parameters with which a script runs or reads its file, in the order of the text.
-func usesOfOwnFile(text []byte) (uses []*syntax.ParamExp) {
+// ownUse is a parameter with which a script runs or reads its file.
+type ownUse struct {
+	*syntax.ParamExp
+	isRead bool
+}
+
+// usesOfOwnFile returns the uses in the order of the text.
+func usesOfOwnFile(text []byte) (uses []ownUse) {
 	file, err := parse(text, syntax.LangBash)
 	if err != nil {
 		return nil
@@ -55,26 +78,30 @@ func usesOfOwnFile(text []byte) (uses []*syntax.ParamExp) {
 		if !ok || len(cmd.Args) == 0 {
 			continue
 		}
-		if i := indexOfFile(cmd, text); i >= 0 {
-			uses = append(uses, ownNameIn(cmd.Args[i], text))
+		args := argumentsOf(cmd, text)
+		if i := indexOfRun(args); i >= 0 {
+			uses = append(uses, ownUse{ownNameIn(cmd.Args[i], text), false})
+		} else if i := indexOfRead(args); i >= 0 {
+			uses = append(uses, ownUse{ownNameIn(cmd.Args[i], text), true})
 		}
 	}
-	slices.SortFunc(uses, func(a, b *syntax.ParamExp) int { return int(a.Pos().Offset()) - int(b.Pos().Offset()) })
+	slices.SortFunc(uses, func(a, b ownUse) int { return int(a.Pos().Offset()) - int(b.Pos().Offset()) })
 	return uses
 }
 
-// indexOfFile returns the argument with which a command runs or reads the script's file, or -1.
-func indexOfFile(cmd *syntax.CallExpr, text []byte) int {
-	const own = unknown + "/own"
-	args, last := make([]string, len(cmd.Args)), -1
+// argumentsOf returns the words of a command, with ownFile for the script's name.
+func argumentsOf(cmd *syntax.CallExpr, text []byte) []string {
+	args := make([]string, len(cmd.Args))
 	for i, w := range cmd.Args {
 		if ownNameIn(w, text) != nil {
-			args[i], last = own, i
+			args[i] = ownFile
 			continue
 		}
 		for _, part := range flatten(w.Parts) {
 			if lit, ok := part.(*syntax.Lit); ok {
 				args[i] += lit.Value
+			} else if quoted, ok := part.(*syntax.SglQuoted); ok {
+				args[i] += quoted.Value
 			} else if p, ok := part.(*syntax.ParamExp); ok && isListed("BASH SHELL", nameOf(p)) {
 				args[i] += "sh"
 			} else {
@@ -82,16 +109,43 @@ func indexOfFile(cmd *syntax.CallExpr, text []byte) int {
 			}
 		}
 	}
-	if l, ok := Locate(args); ok && args[l.Script] == own {
+	return args
+}
+
+// indexOfRun returns the argument with which a command runs the script's file, or -1.
+func indexOfRun(args []string) int {
+	if l, ok := Locate(args); ok && args[l.Script] == ownFile {
 		return l.Script
 	}
-	command := unwrap(args).args
-	program := filepath.Base(command[0])
-	firstOperand := len(args) - len(command) + 1 + slices.IndexFunc(command[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") })
-	if !isListed(fileReaders, program) || (program == "flock" && last == firstOperand) { // jobs must lock the same file
+	// The lock itself stays on the original file, which all jobs share.
+	if program, lock := firstOperand(args); program == "flock" && lock+1 < len(args) {
+		if i := indexOfRun(args[lock+1:]); i >= 0 {
+			return lock + 1 + i
+		}
+	}
+	return -1
+}
+
+// indexOfRead returns the argument with which a command reads the script's file, or -1.
+func indexOfRead(args []string) int {
+	program, first := firstOperand(args)
+	i := slices.Index(args, ownFile)
+	isPattern := isListed("awk grep sed", program) && i == first
+	isWritten := (program == "cp" && i == len(args)-1 && !slices.Contains(args, "-t")) || (program == "sed" && slices.Contains(args, "-i"))
+	if !isListed(fileReaders, program) || isPattern || isWritten {
 		return -1
 	}
-	return last
+	return i
+}
+
+// firstOperand returns a command's program, and the index of its first argument that is neither an option nor a number.
+func firstOperand(args []string) (program string, i int) {
+	command := unwrap(args).args
+	i = len(args) - len(command) + 1
+	for i < len(args) && optionOrNumber.MatchString(args[i]) {
+		i++
+	}
+	return filepath.Base(command[0]), i
 }
 
 // ownNameIn returns the parameter of a word that is nothing but the script's name, or nil.

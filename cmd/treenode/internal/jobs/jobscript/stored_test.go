@@ -72,6 +72,8 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 		{"bash", "sh DIR/job.sh", `[ -n "$BASH_VERSION" ] || exec bash "$0" "$@"` + "\n" + bash + posix},
 		{"bash", "DIR/job.sh", "#!/bin/bash\n" + `[ -n "$AGAIN" ] || exec env AGAIN="$0" "${BASH_SOURCE[0]}" "$@"` + "\n" + bash + posix},
 		{"flock", "DIR/job.sh", "#!/bin/sh\n" + `[ "$LOCKED" = "$0" ] || exec env LOCKED="$0" flock -n "$0" "$0" "$@"` + "\n" + posix},
+		{"bash", "DIR/job.sh", "#!/bin/bash\n#SIZE 3\n" + `grep '^#SIZE' "$0"; cp "$0" .; cat job.sh; echo "$0" | grep -m 1 "$0"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `flock -w 5 "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked; flock lock echo "$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `tail -n 1 "$0"; flock -n "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 	} {
 		t.Run(c.command, func(t *testing.T) {
@@ -100,12 +102,15 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 			if !ok || !l.CanStore([]byte(c.text)) || !strings.Contains(want, "library") {
 				t.Fatalf("got the output %q and no script to store, want a script that works", want)
 			}
-			launch := l.Launch(args, args[l.Script], []byte(c.text), func(program string) string {
+			launch, unchanged := l.Launch(args, args[l.Script], []byte(c.text), func(program string) string {
 				path, _ := exec.LookPath(program)
 				return path
 			}).ForChangedFile([]byte(c.text))
 			path := filepath.Join(t.TempDir(), "job.sh")
 			write(path, string(launch.Text))
+			if unchanged != nil {
+				write(UnchangedPath(path), string(unchanged))
+			}
 			if got := run(launch.Args(path)); got != want {
 				t.Errorf("got:\n%s\nwant:\n%s", got, want)
 			}
