@@ -68,12 +68,15 @@ func isFollowOption(arg string) bool {
 	return strings.HasPrefix(arg, "--follow") || (isShort && strings.ContainsAny(arg, "fF"))
 }
 
-// noteWork follows a command that is no function.
-func (s *shell) noteWork(at place, args []string) {
+// noteWork follows a command that is no function. last is the word of its last argument.
+func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
+	killsLast := mentions(last, "!")
 	switch name := filepath.Base(args[0]); {
 	case name == "sleep":
 		s.noteSleep(at, args[len(args)-1])
-	case name == "kill" && s.pauses > 0 && !slices.Contains(args, "-0"): // as in "server & sleep 30; kill $!"
+	case name == "kill" && (s.pauses > 0 || killsLast) && !slices.Contains(args, "-0"): // as in "server & sleep 30; kill $pid"
+		s.noteForeground(at)
+	case name == "read" && s.job.HasInput: // the user decides when the job ends
 		s.noteForeground(at)
 	case name == "exec" && len(args) == 1: // it only redirects
 	case name == "tail" && slices.ContainsFunc(args, isFollowOption):

@@ -217,10 +217,10 @@ type place struct {
 	isDoubtful bool
 	// ignoresGPUs is set for the assignments before a program, such as treenode, that does not use the selected GPUs.
 	ignoresGPUs bool
-	// isChecked is set if the script acts on the statement's exit code.
-	isChecked bool
+	// isChecked is set if the script acts on the statement's exit code, and mayFail if it ignores that, as with "|| true".
+	isChecked, mayFail bool
 	// acceptsEmpty is set if the statement may well work with an empty variable, as a test does. isReport is set if it
-	// does none of the job's work, as with a message or the trap for a signal.
+	// does none of the job's work, as with a message.
 	acceptsEmpty, isReport bool
 	// choosesDefault is set inside a conditional statement that only assigns and prints.
 	choosesDefault bool

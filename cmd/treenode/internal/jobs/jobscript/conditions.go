@@ -1,6 +1,7 @@
 package jobscript
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,9 @@ const ownGPUs = "\x01"
 
 // lateVariable matches the parameters that get their values from the running shell, or at the job's start.
 var lateVariable = lazyregexp.New(`^(\W|0|_|(BASH|ZSH_|TREENODE_|SSH_|XDG_|OPT).*|(OLD)?PWD|E?UID|PPID|S?RANDOM|SECONDS|LINENO|HOST(NAME|TYPE)?|(OS|MACH)TYPE|REPLY|SHLVL|IFS|PS\d|PIPESTATUS|FUNCNAME|EPOCH.*|DISPLAY)$`)
+
+// hostWord matches the commands and variables that usually have the name of the machine.
+var hostWord = lazyregexp.New(`(?i)^(host(_?name)?|machine)$`)
 
 // A fact is the latest value of a variable. It holds within the branch that has assigned it.
 type fact struct{ value, branch string }
@@ -65,8 +69,18 @@ func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
 	case isGuard:
 		at = at.atMost(guarded)
 	}
-	at.isDoubtful = at.isDoubtful || isGuard || slices.ContainsFunc(tested, mentionsGPUs)
+	at.isDoubtful = at.isDoubtful || isGuard || slices.ContainsFunc(tested, mentionsGPUs) || slices.ContainsFunc(tested, mentionsHost)
 	return s.newBranch(at.atMost(sometimes))
+}
+
+// mentionsHost reports whether a condition may be meant to choose the statements for another machine.
+func mentionsHost(condition syntax.Node) bool {
+	for node := range syntax.Preorder(condition) {
+		if name, ok := node.(*syntax.Lit); ok && hostWord.MatchString(name.Value) {
+			return true
+		}
+	}
+	return false
 }
 
 // newBranch returns a place whose assignments are no facts for the statements outside it.
@@ -168,6 +182,8 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 		}
 	case *syntax.TestClause:
 		v = s.decideExpression(at, cmd.X)
+	case *syntax.ArithmCmd:
+		v = s.decideArithmetic(at, cmd.X)
 	case *syntax.CallExpr:
 		v = s.decideCall(at, cmd.Args)
 	}
@@ -206,6 +222,45 @@ func (s *shell) decideExpression(at place, expression syntax.TestExpr) verdict {
 		}
 	}
 	return undecided
+}
+
+// comparisons has the operators of "test" for those of arithmetic.
+var comparisons = map[syntax.BinAritOperator]string{
+	syntax.Eql: "-eq", syntax.Neq: "-ne", syntax.Lss: "-lt", syntax.Leq: "-le", syntax.Gtr: "-gt", syntax.Geq: "-ge",
+}
+
+// decideArithmetic decides the inside of "(( ))", if that is a number or a comparison of two.
+func (s *shell) decideArithmetic(at place, expression syntax.ArithmExpr) verdict {
+	number := func(operand syntax.ArithmExpr) string {
+		w, ok := operand.(*syntax.Word)
+		if !ok {
+			return unknown
+		}
+		text := s.certain(at, w)
+		if syntax.ValidName(text) {
+			text, _ = s.certainVariable(at, text)
+		}
+		return cmp.Or(text, "0")
+	}
+	if e, ok := expression.(*syntax.UnaryArithm); ok && e.Op == syntax.Not {
+		return s.decideArithmetic(at, e.X).not()
+	}
+	if e, ok := expression.(*syntax.BinaryArithm); ok {
+		return compareNumbers(number(e.X), comparisons[e.Op], number(e.Y))
+	}
+	return compareNumbers(number(expression), "-ne", "0")
+}
+
+// mayAssign reports whether arithmetic does more than to compare its variables.
+func mayAssign(arithmetic syntax.Node) bool {
+	for node := range syntax.Preorder(arithmetic) {
+		unary, isUnary := node.(*syntax.UnaryArithm)
+		binary, isBinary := node.(*syntax.BinaryArithm)
+		if (isUnary && unary.Op != syntax.Not) || (isBinary && comparisons[binary.Op] == "") {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *shell) decideCall(at place, words []*syntax.Word) verdict {

@@ -5,7 +5,8 @@
 // It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
 // and the files that it names literally. Outside loops, it decides the conditions that compare known values. It refuses a
 // command for a fault in a statement that is certain to run, or that removes files. A list of GPUs that is written out, and
-// a path of code, also count under a condition that it cannot decide. Other faults are warnings.
+// a path of code, also count under a condition that it cannot decide, unless that may test for a scheduler, GPUs or a host.
+// Other faults are warnings.
 //
 // These cases are not recognized:
 //   - A scheduler's variable counts as unset if it is set only by eval, or by a sourced file with a computed path.

@@ -40,6 +40,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"train & while kill -0 $!; do sleep 1; done", "monitor & time train; kill $!",
 			"train & tail -f log", "train & tail --pid=$! -n 5 -F log", "monitor & cat a b >all", "server & sleep 8h; cat log", "nvidia-smi -l 1 >log & sleep 5; cat log",
 			"while sleep 1; do date; done >log & sleep 12; tail log", "server & sleep 8h; echo x", "server & sleep 30; echo x; kill $!",
+			"server & grep ready log; kill $!", "case a in a) monitor & train;; b) train & ;; esac",
 			"monitor & sleep 12", "a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
 			"nap() { sleep 1; }; nap; train & until [ -e end ]; do nap; done", "train & while pgrep train; do date; sleep 1; done",
 		},
@@ -49,6 +50,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 		}
 	}
 	expect(t, Job{Args: []string{"bash", "start.sh"}, HasInput: true}, `warning: add "wait"`)
+	expect(t, Job{Args: []string{"bash", "-c", "server & read -p 'Enter ends the job'"}, HasInput: true}, "")
 }
 
 func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {

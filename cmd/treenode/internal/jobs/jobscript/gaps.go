@@ -180,7 +180,8 @@ func (s *shell) use(at place, g gap, r role) {
 	at = at.atMost(g.at.certainty) // the variable may have got the gap under a condition
 	isPath := r >= asPath || (r >= asAnything && g.inPath)
 	mayRemove := r == asRemovedPath && at.certainty == sometimes
-	lacksArgument := r == asArgument && g.isWhole && !at.isReport
+	isQuery := at.mayFail && (strings.HasSuffix(g.name, "JOB_ID") || strings.HasSuffix(g.name, "JOBID")) // as for a job's statistics
+	lacksArgument := r == asArgument && g.isWhole && !at.isReport && !isQuery
 	switch {
 	case isPath && (at.certainty == always || mayRemove):
 		s.refuseGap(g)

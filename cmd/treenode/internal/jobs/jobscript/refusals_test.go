@@ -18,6 +18,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"echo $CVD; CVD=$(pick) train", "n=$(count $CVD); g=0; CVD=$g train", "f() { CVD=$1 train; }; f 0", "if [ ! -e model ]; then CVD=0 train; fi",
 			`if [ -n "$GIVEN" ]; then export CVD=$GIVEN; fi`, `[ -n "$SLURM_JOB_ID" ] || export CVD=0`, `case $GIVEN in 1) a;; 3) CVD=0 b;; esac`,
 			`[ $GIVEN -gt 2 ] && export CVD=0`, `[ $# -eq 0 ] && export CVD=0`, "for m in a b; do case $m in a) CVD=0 a;; esac; done",
+			"(( GIVEN )) && export CVD=0", "if (( ! DEBUG )); then CVD=0 a; fi", "n=0; (( n++ )); (( n > 0 )) && export CVD=0",
 		},
 		"selects: starts a container": {
 			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
@@ -28,6 +29,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
 			`if [ "$CVD" = 7 ]; then export CVD=0; fi`, "[ -v CVD ] || export CVD=0", `[ -n "$TREENODE_JOB_ID" ] || export CVD=0`,
 			`while [ $# -gt 0 ]; do case $1 in --debug) export CVD=0;; esac; shift; done`,
+			`if [ "$(hostname)" = laptop ]; then export CVD=0; fi`, "case $HOSTNAME in laptop*) CVD=0 a;; esac",
 		},
 		"": {
 			"# export CVD=0", "CVD= train", "CVD=-1 train", "export CVD=$GPU", "g=-1; CVD=$g train", "bash on.sh -1", "echo CVD=0", "unused() { CVD=0 a; }", "exit; CVD=0 a",
@@ -39,6 +41,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"docker run --gpus all x treenode run -- train", "docker run --gpus all x nvidia-smi", "docker -H ssh://other run --gpus all x",
 			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x", "docker run $(image) --gpus 1", "CVD=0 nvidia-smi",
 			`debug=0; if [ $debug -eq 1 ]; then export CVD=0; fi`, `[[ $# -gt 0 ]] && export CVD=0`,
+			"(( DEBUG )) && set -x; if (( DEBUG )); then export CVD=0; fi", "(( $GIVEN > 3 )) && export CVD=0", "CVD=0 echo start",
 		},
 	} {
 		for _, script := range scripts {
@@ -84,16 +87,18 @@ func TestVariablesOfAllSchedulers(t *testing.T) {
 		"refused: the wrong task": {`name() { echo $1; }; train $(name $PBS_ARRAYID)`, `f() { echo $1; train $1; }; f $PBS_ARRAYID`},
 		"refused: for a path": {
 			"mkdir $PBS_JOBID", "rm -r a/$LSB_JOBID", "#$ -cwd\nrm -r a/$JOB_ID", "#PBS -l ncpus=1\ncd $TMPDIR", "#SBATCH -n 1\ncp a $TMPDIR/b", `cd "$SLURM_TMPDIR"`,
+			"trap 'rm -r a/$PBS_JOBID' USR1", "trap 'cp a b/$PBS_JOBID' EXIT",
 		},
 		"refused: for an argument": {
 			"train --workers $SLURM_CPUS_PER_TASK", `train --threads="$NSLOTS"`, "n=$PBS_NP; mpirun -np $n train", "make -j$LSB_DJOB_NUMPROC",
-			"trap 'save $PBS_JOBID' EXIT",
+			"trap 'save $PBS_JOBID' EXIT", "train --workers $NSLOTS || true", "train $SLURM_JOB_ID || exit",
 		},
 		"warning: not set here": {
 			"export OMP_NUM_THREADS=$NSLOTS", "env OMP_NUM_THREADS=$NSLOTS train", "train --name run-$PBS_JOBID", "scontrol show job $SLURM_JOB_ID", "cat $PBS_NODEFILE",
 			`echo "nodes: $(count $PBS_NODEFILE) $(wc -l <$PBS_NODEFILE)"`, "f() { train ${1:-1}; }; f $NSLOTS", `[ -n "$PBS_O_WORKDIR" ] && cd $PBS_O_WORKDIR`,
 			"if [ -e big ]; then train $NSLOTS; fi", `cd "$PBS_O_WORKDIR" || exit`, `log() { echo "$(date) $*" | tee -a log; }; log "$PBS_ARRAYID in $PBS_O_WORKDIR/"`,
 			`echo end | mail -s "task $SGE_TASK_ID" me`, "sacct -j 1_$SLURM_ARRAY_TASK_ID", "trap 'resubmit $SLURM_JOB_ID' USR1",
+			"stats $SLURM_JOB_ID || true", "trap 'cp a b/$PBS_JOBID' USR1",
 		},
 		"warning: #PBS lines":  {"#PBS -N a\ncd ${TMPDIR:-/tmp}", "#PBS -N a\n. $CONF/env; cd $TMPDIR"},
 		"warning: #BSUB lines": {"#BSUB -n 4"},

@@ -248,7 +248,7 @@ func (s *shell) statement(at place, stmt *syntax.Stmt) {
 	default:
 		s.children(at, cmd)
 	}
-	if stmt.Background && (isMonitor(stmt) || (s.job.HasInput && s.isTimer(stmt))) {
+	if stmt.Background && (at.certainty == never || isMonitor(stmt) || (s.job.HasInput && s.isTimer(stmt))) {
 		s.lastWork, s.pauses = lastWork, pauses
 	} else if stmt.Background {
 		s.lastWork = &work{at: at, inBackground: true, followsPause: pauses > 0, isDetached: calls(stmt, "nohup setsid")}
@@ -260,6 +260,7 @@ func (s *shell) binary(at place, cmd *syntax.BinaryCmd) {
 	isPipe, left := cmd.Op == syntax.Pipe || cmd.Op == syntax.PipeAll, at
 	left.isCaptured = at.isCaptured || isPipe
 	left.isChecked = at.isChecked || !isPipe
+	left.mayFail = at.mayFail || (cmd.Op == syntax.OrStmt && ignoresFailure(cmd.Y))
 	v := s.decide(at, cmd.X)
 	if cmd.Op == syntax.OrStmt {
 		v = v.not()
@@ -274,6 +275,12 @@ func (s *shell) binary(at place, cmd *syntax.BinaryCmd) {
 		at = s.enter(at, undecided)
 	}
 	s.statement(at, cmd.Y)
+}
+
+// ignoresFailure reports whether the statement after "||" does nothing.
+func ignoresFailure(stmt *syntax.Stmt) bool {
+	cmd, ok := stmt.Cmd.(*syntax.CallExpr)
+	return ok && len(cmd.Args) == 1 && isListed("true :", cmd.Args[0].Lit())
 }
 
 func (s *shell) callsFunction(stmt *syntax.Stmt) bool {
@@ -302,7 +309,7 @@ func (s *shell) children(at place, parent syntax.Node) {
 		case *syntax.Word:
 			if isArithmetic { // in arithmetic, a variable needs no "$"
 				s.readVariable(at, node.Lit())
-				if !s.isUnset(node.Lit()) { // the expression may assign it
+				if !s.isUnset(node.Lit()) && mayAssign(parent) {
 					s.facts[node.Lit()] = fact{value: unknown}
 				}
 			}
@@ -329,7 +336,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 		at = s.newBranch(at)
 	}
 	prefix := at
-	prefix.ignoresGPUs = program == ownProgram || isListed(statusCommands, program)
+	prefix.ignoresGPUs = program == ownProgram || isListed(statusCommands+" echo printf", program)
 	for _, a := range cmd.Assigns {
 		s.assign(prefix, a, true)
 	}
@@ -362,7 +369,7 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 	}
 	expanded := s.expand(cmd.Args...)
 	s.notePaths(at, expanded, cmd.Args)
-	s.noteWork(at, args)
+	s.noteWork(at, args, cmd.Args[len(args)-1])
 	switch name {
 	case "cd", "pushd":
 		s.changedDir = true
@@ -390,7 +397,9 @@ func (s *shell) call(at place, cmd *syntax.CallExpr) {
 	case "trap":
 		if len(args) > 2 {
 			at.name = "a trap in " + at.name
-			at.isReport = !slices.Contains(args[2:], "EXIT") && !slices.Contains(args[2:], "0")
+			if !slices.Contains(args[2:], "EXIT") && !slices.Contains(args[2:], "0") { // the signal may never come
+				at = at.atMost(sometimes)
+			}
 			s.traps = append(s.traps, trap{at, strings.ReplaceAll(args[1], unknown, "_")})
 		}
 	case "source", ".":
