@@ -1,9 +1,9 @@
 package process
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -138,7 +138,7 @@ func (e *StartError) Error() string {
 // ShownName returns how a message names a program that cannot be run. By mistake, the name may be NAME=VALUE or a whole
 // command line, and so hold a secret.
 func ShownName(program string) string {
-	if i := strings.IndexAny(program, "= \t\n"); i >= 0 {
+	if i := bytes.IndexAny([]byte(program), "= \t\n"); i >= 0 { // package strings is initialized too late for the supervisor
 		return program[:i+1] + "..."
 	}
 	return program
