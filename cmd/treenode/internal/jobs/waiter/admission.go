@@ -83,6 +83,10 @@ func (s *server) serveCall(ctx context.Context, conn net.Conn) {
 	case earlier != nil && a.Repeated && earlier.Unaccepted:
 		a.finishWithdrawal(ctx)
 	case earlier != nil && a.Repeated:
+		// The waiter that has stored the orders may have died before its last sync.
+		if err := s.dir.disk.SyncDir(s.dir.path()); err != nil {
+			a.say("warning: the jobs are stored, but may not survive a power cut: " + err.Error())
+		}
 		if err := a.addMissingRecords(ctx, earlier); err != nil {
 			a.say("warning: the jobs are stored, but some may not be listed yet: " + lifecycle.ErrorText(err))
 		}

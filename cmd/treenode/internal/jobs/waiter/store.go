@@ -141,7 +141,7 @@ func (d store) writeFile(name string, content []byte) error {
 	filesMu.Lock()
 	defer filesMu.Unlock()
 	if stored, err := os.ReadFile(d.path(filesDir, name)); err == nil && bytes.Equal(stored, content) {
-		return d.touchFile(name)
+		return errors.Join(d.touchFile(name), d.disk.SyncDir(d.path(filesDir))) // a waiter may have died before that sync
 	}
 	if err := os.MkdirAll(d.path(filesDir), 0o700); err != nil {
 		return err
