@@ -60,7 +60,7 @@ func occurrences(file *syntax.File, text string) (found []occurrence) {
 		path = append(path, node)
 		if before, _, ok := strings.Cut(value, text); ok && !strings.HasSuffix(before, "$") {
 			o := occurrenceAt(path)
-			o.line, o.isProgram = node.Pos().Line()+uint(strings.Count(before, "\n")), o.isProgram && value == text //nolint:gosec // a count is not negative
+			o.line, o.isProgram = node.Pos().Line()+uint(strings.Count(before, "\n")), o.isProgram && value == text
 			if w, ok := path[len(path)-2].(*syntax.Word); ok {
 				o.isWord = w.Lit() == text
 			}

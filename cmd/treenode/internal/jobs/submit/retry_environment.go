@@ -20,7 +20,7 @@ import (
 // This file decides the environment of a retry. A retry has the variables of the job that it replaces. Secrets are not on the
 // disk, so they come from the caller, if the caller has values that fit.
 
-// AllVariables, in RetryOptions.PresentVariables, stands for the caller's whole environment.
+// AllVariables stands for the caller's whole environment in RetryOptions.PresentVariables.
 const AllVariables = "ALL"
 
 // restorer makes the environments of the jobs that one command retries.
