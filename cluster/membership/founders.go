@@ -33,8 +33,9 @@ func (m *Membership) founderCount() int {
 		return max(m.BootstrapExpect, len(m.Join))
 	}
 	responses, problems := m.Roster.GreetAll(m.Join)
-	count := len(m.Join) // each is one node, even if its name also has an IP address at which nothing listens
-	if count == 1 {
+	// A silent IP address beside another of the same name is no further node.
+	count := max(len(m.Join), len(responses))
+	if len(m.Join) == 1 {
 		count = len(responses) + len(problems)
 	}
 	if !slices.ContainsFunc(responses, func(p peer.Hello) bool { return p.RaftID == m.Self }) {
