@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"mvdan.cc/sh/v3/syntax"
 
@@ -24,7 +25,7 @@ const (
 	unchangedSuffix = ".submitted"
 )
 
-var optionOrNumber = lazyregexp.New(`^(-|[\d.]+$)`)
+var plainNumber = lazyregexp.New(`^[\d.]+$`)
 
 // UnchangedPath returns where a script reads its own text, given the path of the file with Launch.Text. Both files have the
 // script's base name, which cp gives to a copy.
@@ -138,12 +139,15 @@ func indexOfRead(args []string) int {
 	return i
 }
 
-// firstOperand returns a command's program, and the index of its first argument that is neither an option nor a number.
+// firstOperand returns a command's program, and the index of its first argument that is neither an option nor an option's number.
 func firstOperand(args []string) (program string, i int) {
 	command := unwrap(args).args
 	i = len(args) - len(command) + 1
-	for i < len(args) && optionOrNumber.MatchString(args[i]) {
-		i++
+	for ; i < len(args) && args[i-1] != "--"; i++ {
+		isValue := strings.HasPrefix(args[i-1], "-") && plainNumber.MatchString(args[i])
+		if !isValue && !strings.HasPrefix(args[i], "-") {
+			break
+		}
 	}
 	return filepath.Base(command[0]), i
 }

@@ -72,7 +72,7 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 		{"bash", "sh DIR/job.sh", `[ -n "$BASH_VERSION" ] || exec bash "$0" "$@"` + "\n" + bash + posix},
 		{"bash", "DIR/job.sh", "#!/bin/bash\n" + `[ -n "$AGAIN" ] || exec env AGAIN="$0" "${BASH_SOURCE[0]}" "$@"` + "\n" + bash + posix},
 		{"flock", "DIR/job.sh", "#!/bin/sh\n" + `[ "$LOCKED" = "$0" ] || exec env LOCKED="$0" flock -n "$0" "$0" "$@"` + "\n" + posix},
-		{"bash", "DIR/job.sh", "#!/bin/bash\n#SIZE 3\n" + `grep '^#SIZE' "$0"; cp "$0" .; cat job.sh; echo "$0" | grep -m 1 "$0"` + "\n" + posix},
+		{"bash", "DIR/job.sh", "#!/bin/bash\n#SIZE 3\n" + `grep '^#SIZE' "$0"; grep 3 "$0"; grep -- -m "$0"; cp "$0" .; cat job.sh; echo "$0" | grep -m 1 "$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `flock -w 5 "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked; flock lock echo "$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `tail -n 1 "$0"; flock -n "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 	} {
