@@ -27,15 +27,15 @@ func (m *Membership) isFounder(raftID string, members int) bool {
 
 // founderCount returns the expected size of the cluster, including this node. Without
 // BootstrapExpect, it counts the nodes at the join addresses, which need not include
-// this node, and may be one name for all nodes.
+// this node, and may be one name for all nodes. Among several addresses, such a name
+// counts as one node, so the last founders then need a join token.
 func (m *Membership) founderCount() int {
 	if m.BootstrapExpect > 0 {
 		return max(m.BootstrapExpect, len(m.Join))
 	}
 	responses, problems := m.Roster.GreetAll(m.Join)
-	// A silent IP address beside another of the same name is no further node.
-	count := max(len(m.Join), len(responses))
-	if len(m.Join) == 1 {
+	count := len(m.Join) // each is one node, even if its name also has an IP address at which nothing listens
+	if count == 1 {
 		count = len(responses) + len(problems)
 	}
 	if !slices.ContainsFunc(responses, func(p peer.Hello) bool { return p.RaftID == m.Self }) {

@@ -204,11 +204,10 @@ func TestFoundersJoinInAnyOrder(t *testing.T) {
 func TestFoundersJoinWithoutBootstrapExpect(t *testing.T) {
 	t.Parallel()
 	for name, join := range map[string][]string{
-		"one name":          {allNodes},
-		"all nodes":         {"n1:1", "n2:1", "n3:1"},
-		"the other nodes":   {"n2:1", "n3:1"},
-		"dual stack":        {"n1:1", dualStack, "n3:1"},
-		"one name and more": {allNodes, "gone:1"},
+		"one name":        {allNodes},
+		"all nodes":       {"n1:1", "n2:1", "n3:1"},
+		"the other nodes": {"n2:1", "n3:1"},
+		"dual stack":      {"n1:1", dualStack, "n3:1"},
 	} {
 		t.Run(name, func(t *testing.T) { testFoundersJoin(t, join) })
 	}
