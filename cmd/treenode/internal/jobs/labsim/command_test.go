@@ -166,7 +166,7 @@ func (h *home) submit(jobs []*labJob) {
 // send completes the orders of jobs, gives them to the waiter, and judges the result.
 func (h *home) send(jobs []*labJob, all *waiter.Submission) {
 	l := h.lab
-	env := []string{"LANG=C", "COMMAND=" + jobs[0].name, "API_TOKEN=" + secret}
+	env := []string{"LANG=C", "PATH=" + l.projectDir(), "COMMAND=" + jobs[0].name, "API_TOKEN=" + secret}
 	all.Env = dispatch.Convert[[]byte](env)
 	all.Connection.Env = []string{tokenVariable + "=" + jobs[0].fixedToken}
 	for i, j := range jobs {

@@ -114,7 +114,7 @@ func (a *action) dismiss(j *labJob) {
 // retry is "treenode retry NAME".
 func (a *action) retry(sh *shell, name string) {
 	epoch, began := a.epoch, time.Now()
-	plan, records, err := sh.planRetry(submit.RetryOptions{Refs: []string{name}})
+	plan, records, err := sh.planRetry(submit.RetryOptions{Refs: []string{name}}, "API_TOKEN="+secret)
 	if !sh.on || a.epoch != epoch || sh.lostPower.After(began) {
 		return
 	}
