@@ -17,23 +17,20 @@ import (
 // The state machine can't enforce that, because it must apply stored logs as before. A concurrent change can
 // therefore get past this check, as can the Placement API. "treenode doctor" reports the result.
 
-// novaSafeProposer is like proposer, but rejects a transaction after which one of Nova's hosts is below
-// another provider. A host that was there before may stay, and may be changed.
-func novaSafeProposer(c *rest.Call, t wire.Txn, dryRun bool) proposeFunc {
-	submit := proposer(c, dryRun)
+// executeNovaSafe is like execute, but rejects a transaction after which one of Nova's hosts is below
+// another provider. A host that was there before may stay, and may be changed. txn is t, converted.
+func executeNovaSafe(c *rest.Call, t wire.Txn, txn tree.Txn, dryRun bool) (fsm.Result, error) {
 	if t.AllowNestedNovaHosts || !slices.ContainsFunc(t.Ops, changesPlaceOrKind) {
-		return submit
+		return execute(c, txn, dryRun)
 	}
-	return func(txn tree.Txn) (fsm.Result, error) {
-		if dryRun {
-			result, err := submit(txn)
-			return result, cmp.Or(err, nestedNovaHostError(result.Touched))
-		}
-		if err := checkNovaHosts(c, txn); err != nil {
-			return fsm.Result{}, err
-		}
-		return submit(txn)
+	if dryRun {
+		result, err := DryRun(c, txn)
+		return result, cmp.Or(err, nestedNovaHostError(result.Touched))
 	}
+	if err := checkNovaHosts(c, txn); err != nil {
+		return fsm.Result{}, err
+	}
+	return execute(c, txn, false)
 }
 
 // changesPlaceOrKind reports whether an operation can give a provider a parent, or make it one of Nova's hosts.
