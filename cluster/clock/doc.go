@@ -1,5 +1,4 @@
 // Package clock provides the wall clock for timestamps that enter the log.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // In a normal build, Now is time.Now. In a test build with the failpoints tag, the
 // file named by TREENODE_CLOCK_FILE can skew the clock; see package failpoint.

@@ -1,5 +1,4 @@
 // Package clustertest provides helpers for tests that run clusters.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // An address from FreeAddr stays free while its node is down. On systems where, unlike on Linux, not
 // all of 127.0.0.0/8 is loopback, another process may take it.

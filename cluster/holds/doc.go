@@ -1,6 +1,5 @@
 // Package holds releases claims whose lease or fixed duration has expired, and tracks the heartbeats of
 // hosts.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // The replicated state records which claims expire (tree.Hold), and only a log entry releases one.
 // Only the leader tracks renewals, in memory; an ordinary one writes nothing to the log. The package makes two

@@ -1,7 +1,6 @@
 // Package membership manages the members of a cluster: bootstrap, joining,
 // rejoining with a new directory or address, promotion, removal and leadership
 // transfer.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Every membership change holds the lock of package gate, so that no entry enters
 // the log that a new member cannot read.

@@ -1,6 +1,5 @@
 // Package propose submits commands to the Raft log from any node and returns their results. It covers
 // the whole path of a write through a node, except for the state machine.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Queued commands are batched (batcher.go): into one log entry on the leader (entry.go), and into one
 // call to the leader on a follower (forward.go). Either the batcher takes a queued command or its

@@ -2,7 +2,6 @@
 // index, a majority of voters must confirm that they follow no later leader, in
 // response to a query sent after the read arrived. Raft's VerifyLeader is not
 // enough, because it also counts responses to earlier requests.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Concurrent reads share a query, but never one that was sent before they arrived.
 // Queries overlap if a round trip is long; see package pace.

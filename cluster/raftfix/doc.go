@@ -1,7 +1,6 @@
 // Package raftfix works around bugs and gaps in hashicorp/raft. It wraps the
 // transport, the log and the snapshot store that the library uses. It depends on no
 // node and no state machine; what it needs is passed in as hooks.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // # Workarounds
 //

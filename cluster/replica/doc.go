@@ -1,6 +1,5 @@
 // Package replica is this server's copy of the state: its log, its snapshots, the
 // state machine, and hashicorp/raft, which no other package drives.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Call New, then Open to open the files on disk, then Start to start Raft. Raft
 // restores the state and applies entries before Start returns. So everything that

@@ -1,6 +1,5 @@
 // Package wholefile writes files atomically: even after a power failure, a file has
 // either its complete new content or its old content.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Guarantees: a replacement file is synced before it is renamed into place, and its
 // directory is synced before the call returns. All files are created with mode

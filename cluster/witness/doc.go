@@ -1,7 +1,6 @@
 // Package witness detects rollback: a data directory that is intact but out of
 // date, such as a disk restored from a virtual machine snapshot. It is unrelated to
 // Raft witnesses, which are voters without data.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Raft relies on servers remembering their votes and the entries they acknowledged.
 // A server that has lost some can form a majority with a lagging server, and that

@@ -1,7 +1,6 @@
 // Package bareanswer lets a handler respond to requests with an invalid
 // Content-Length. net/http rejects them with a bare "400 Bad Request" before any
 // handler runs, but the API promises its own error response.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Guarantees: the bytes that net/http reads are never changed, so net/http alone
 // decides where a request ends, and the connection is closed after the response, as

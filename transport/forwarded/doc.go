@@ -1,6 +1,5 @@
 // Package forwarded determines the client's address, and the URL that the client
 // used, for requests that arrive through proxies.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Guarantees: headers are believed only if they come from a trusted proxy,
 // identified by its address. Each proxy appends its peer's address to Forwarded

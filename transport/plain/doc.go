@@ -4,7 +4,6 @@
 // On such a request, net/http spends more time than the handler does: on a second
 // goroutine that watches for a disconnect, on deadlines, and on the system calls
 // for both.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Every connection starts in this package. At its first request that is not plain,
 // or that the filter passed to Listen declines, net/http takes over the connection

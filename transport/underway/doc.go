@@ -1,6 +1,5 @@
 // Package underway limits the memory held by slow transfers: large request bodies,
 // and long responses that the client does not read.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // Guarantees: the total never exceeds the limit. One caller can hold at most half
 // of it, unless a single response is larger than that. A rejected request holds

@@ -1,5 +1,4 @@
 // Package document reads YAML and JSON files.
-// This package is not meant for use outside treenode: programs use package client.
 //
 // # Guarantees
 //

@@ -3,5 +3,4 @@
 // syntax error states what was expected at which line and column. Nesting is
 // limited, and the input must be valid UTF-8. Output has that service's spacing and
 // is ASCII, for clients that compare raw text.
-// This package is not meant for use outside treenode: programs use package client.
 package jsontext
