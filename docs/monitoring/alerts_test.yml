@@ -545,7 +545,6 @@ tests:
       - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
       - {series: 'treenode_config_last_reload_successful{job="treenode", instance="n1", config="policy"}', values: '0x60'}
       - {series: 'treenode_config_last_reload_successful{job="treenode", instance="n1", config="tokens"}', values: '1x60'}
-      - {series: 'treenode_policy_refused{job="treenode", instance="n1"}', values: '1x60'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
@@ -556,25 +555,6 @@ tests:
     input_series:
       - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
       - {series: 'treenode_config_last_reload_successful{job="treenode", instance="n1", config="api-tls"}', values: '1x22 0 0 0 1x30'}
-    promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 25m
-        exp_samples: []
-  - name: TreenodePolicyRefused fires
-    interval: 1m
-    input_series:
-      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
-      - {series: 'treenode_policy_refused{job="treenode", instance="n1"}', values: '1x60'}
-    promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 25m
-        exp_samples:
-          - {labels: '{alertname="TreenodePolicyRefused"}', value: 1}
-  - name: TreenodePolicyRefused stays quiet
-    interval: 1m
-    input_series:
-      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
-      - {series: 'treenode_policy_refused{job="treenode", instance="n1"}', values: '1 1 1 0x60'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m

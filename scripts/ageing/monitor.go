@@ -121,7 +121,7 @@ func liveHeap(ctx context.Context, profilePort int) (bytes int64, err error) {
 	return 0, errors.Join(fmt.Errorf("got a profile without HeapAlloc, with the status %s", resp.Status), lines.Err())
 }
 
-// printTable prints the table of docs/reference/figures.md.
+// printTable prints the figures that docs/reference/figures.md summarizes.
 func printTable(first, last usage) {
 	fmt.Printf("| MiB | after %d rounds | after %d rounds |\n|---|---:|---:|\n", first.rounds, last.rounds)
 	row := func(name string, a, b int64) { fmt.Printf("| %s | %d | %d |\n", name, a>>20, b>>20) }

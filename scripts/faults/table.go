@@ -98,7 +98,8 @@ func (s *statistics) text(out io.Writer) error {
 	return err
 }
 
-// markdown prints the table for docs/reference/figures.md: recovery times per fault, in seconds.
+// markdown prints a table of the recovery times per fault, in seconds. "No write" is the longest time without an
+// acknowledged write. "All healthy" is the time from the end of the fault until all nodes had caught up.
 func (s *statistics) markdown(out io.Writer) error {
 	var b strings.Builder
 	b.WriteString("| fault | injected | no write, p50 | max | all healthy, p50 | max |\n|---|---:|---:|---:|---:|---:|\n")

@@ -2,12 +2,13 @@
 // results into that page:
 //
 //	go run ./scripts/figures                    # all sections, about an hour
-//	go run ./scripts/figures watchers distance  # only these
+//	go run ./scripts/figures failover distance  # only these
 //
 // A section has a heading, a description, a command in a code block, and
 // results. The Markdown table rows and notes ("- ") that the command prints
 // replace the old results; its other output is only displayed. If the command
 // fails, the section is unchanged. The README's table is updated to match.
+// The section "Other measurements" is updated by hand.
 //
 // # Known limits
 //

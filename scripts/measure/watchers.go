@@ -47,6 +47,12 @@ type watchFigures struct {
 }
 
 // measureWatchers measures how many writes watchers of everything can follow, and what they cost others.
+//
+// The watchers are spread over three nodes, run in a second process, and receive every event uncompressed: about
+// 1 KiB for a claim in treenode, and 300 bytes for a put in etcd. A write's lag is the time from its response until
+// the last watcher has it. A fixed rate of 64 writers passes if the store reaches 95% of it, and no lag is a second
+// or more. Buffers absorb a part of so short a trial, so the rate that a store can sustain is lower. For full load,
+// 16 clients write as fast as they can, and each node also has a narrow watcher of a single project or key.
 func measureWatchers(ctx context.Context, w workload) error {
 	own, err := treenodeWatchers(ctx, w)
 	if err != nil {

@@ -61,7 +61,7 @@ func printSummary(out io.Writer, rows []row, postgresVersion string) {
 		}
 	}
 	fmt.Fprintf(out, "\n- PostgreSQL %s; one run of %v for each row\n", postgresVersion, rowTime)
-	fmt.Fprintln(out, "-", verdict(rows))
+	fmt.Fprintln(out, verdict(rows))
 }
 
 // verdict compares the stores in the pools that are not full. There must be such a row.

@@ -49,7 +49,7 @@ func TestSummaryShowsSomeRowsAndJudgesAll(t *testing.T) {
 | 65536 ids, 100% full, 64 callers | 2000 | 0.25 | 0 | 1000 | 0 | 2.00x |
 
 - PostgreSQL 15.1; one run of 1.5s for each row
-- ` + verdict(rows) + "\n"
+` + verdict(rows) + "\n"
 	if got := out.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
