@@ -94,7 +94,7 @@ func TestDecodeResultRejectsInvalid(t *testing.T) {
 	}{
 		{"replayed is 3", []byte{1, 1, 3, 0, 0, 0, 0}, "unknown enum value"},
 		{"less in the lists, by nothing", []byte{1, 1, 2, 0, 0, 0, 0, 0}, "omitted elements: 0"},
-		{"refused is 2", []byte{1, 1, 0, 2, 0, 0, 0}, "unknown enum value"},
+		{"the kind of outcome is 3", []byte{1, 1, 0, 3, 0, 0, 0}, "unknown enum value"},
 		// Cut to 16 bits it would be CodeInvalid.
 		{"code of 17 bits", []byte{1, 1, 0, 1, 0x81, 0x80, 4, 0, 0, 0, 0, 0, 0}, "16 bits"},
 		{"behind the end", []byte{1, 1, 0, 0, 0, 0, 0, 0}, "after the last field"},

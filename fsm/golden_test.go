@@ -166,6 +166,7 @@ func goldenResults() map[string]Result {
 			Providers: []tree.Generation{{UUID: uuid(1), Generation: 3}, {UUID: uuid(2), Generation: 1 << 40}},
 			Consumers: []tree.Generation{{UUID: uuid(20), Generation: 1}},
 		}},
+		"result_ids":     {Index: 300, Revision: 200, Effect: tree.Effect{Consumers: []tree.Generation{{UUID: uuid(20), Generation: 1}}, HasIDs: true}},
 		"result_omitted": {Index: 300, Revision: 200, Replayed: true, Omitted: 77, Effect: tree.Effect{Created: []tree.UUID{uuid(1)}}},
 		"result_refused": {Index: 301, Revision: 200, Refused: &tree.Error{
 			Code: tree.CodeConflict, Message: "message", Op: -1, Field: "field", Provider: "provider", Consumer: "consumer",
@@ -224,6 +225,12 @@ func TestGolden(t *testing.T) {
 	if back, err := DecodeCommand(checked(t, "command_packed", packed(t, large))); err != nil || !reflect.DeepEqual(back, large) {
 		t.Errorf("the packed command is read as %+v, %v", back, err)
 	}
+	withIDs := Command{RequestID: requestID(start, 98), Txn: goldenTxnWithIDs(t)}
+	for name, b := range map[string][]byte{"command_ids": encoded(t, withIDs.RequestID, withIDs.Txn), "command_ids_packed": packed(t, withIDs)} {
+		if back, err := DecodeCommand(checked(t, name, b)); err != nil || !reflect.DeepEqual(back, withIDs) {
+			t.Errorf("%s is read as %+v, %v", name, back, err)
+		}
+	}
 	checked(t, "entry_batch", EncodeBatch(start, commands))
 	checked(t, "entry_empty", EncodeBatch(start, nil))
 	mark := checked(t, "entry_mark", EncodeMark(start))
@@ -278,7 +285,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want))
 		if err != nil {
