@@ -40,6 +40,8 @@ func (sp *searchSpace) start(work *stepBudget) *solutionIter {
 	w.space = sp
 	w.work = work
 	w.inLeaf = false
+	w.leaf.needed = span{}
+	sp.index = nil
 	w.constraints = sp.constraints()
 	w.findIndependentLevels()
 	w.frames = w.frames[:0]
@@ -64,7 +66,7 @@ func (w *solutionIter) dropImpossibleCases() {
 		}
 		kept := c.cases[:0:0]
 		for n := range c.cases {
-			if _, ok := w.space.narrow(c, n, w.base); ok {
+			if _, ok := w.narrow(c, n, w.base); ok {
 				kept = append(kept, c.cases[n])
 			}
 		}
@@ -148,10 +150,32 @@ func (w *solutionIter) memoKey(domains [][]int32, level int) string {
 	return string(binary.BigEndian.AppendUint32(bytes.Join(parts, nil), uint32(level))) //nolint:gosec // few conditions
 }
 
+// narrow is searchSpace.narrow, and charges for the large domains that it visits.
+func (w *solutionIter) narrow(c *constraint, number int, domains [][]int32) ([][]int32, bool) {
+	domains, ok := w.space.preselect(c, number, domains)
+	if !ok {
+		return nil, false
+	}
+	for _, s := range c.slots {
+		if len(domains[s]) >= minIndexed {
+			w.work.chargeVisits(len(domains[s]))
+		}
+	}
+	return w.space.narrow(c, number, domains)
+}
+
 func (w *solutionIter) solver(domains [][]int32) solver {
 	b := &problem{space: w.space, domains: domains, work: w.work}
+	if part, targets := b.withoutUnusedTargets(); part != nil {
+		return partSolver{part.solver(), targets}
+	}
+	return b.solver()
+}
+
+func (b *problem) solver() solver {
+	b.work.chargeVisits(len(b.space.targets))
 	if b.isUnconstrained() {
-		return unconstrainedSolver{w.space.plan.allSlotIndexes}
+		return unconstrainedSolver{b.space.plan.allSlotIndexes}
 	}
 	if bins, exact := b.bins(); exact {
 		return newMatchingSolver(b, bins)
@@ -194,7 +218,7 @@ func (w *solutionIter) next() []int32 {
 			return nil
 		}
 		f.next++
-		if domains, ok := w.space.narrow(c, f.next-1, f.domains); ok {
+		if domains, ok := w.narrow(c, f.next-1, f.domains); ok {
 			w.push(domains, f.level+1)
 		}
 	}
@@ -209,6 +233,11 @@ type assignmentIter struct {
 	assigned []int32
 	cursor   []int32
 	depth    int
+
+	// needed, if not empty, is a range of targets of which a solution must use one.
+	// lastChance is the last position whose slot can.
+	needed     span
+	lastChance int
 }
 
 func (l *assignmentIter) start(domains [][]int32, s solver) {
@@ -221,9 +250,24 @@ func (l *assignmentIter) start(domains [][]int32, s solver) {
 		l.assigned, l.cursor = make([]int32, n), make([]int32, n)
 	}
 	clear(l.cursor)
-	if !s.solvable() {
+	l.lastChance = n
+	if l.needed != (span{}) {
+		l.lastChance = n - 1
+		for l.lastChance >= 0 && !slices.ContainsFunc(domains[l.order[l.lastChance]], l.needed.contains) {
+			l.lastChance--
+		}
+	}
+	if l.lastChance < 0 || !s.solvable() {
 		l.depth = -1
 	}
+}
+
+// mayTry reports whether a solution with the next decision can still use a needed target.
+func (l *assignmentIter) mayTry(targetIdx int32) bool {
+	if l.depth != l.lastChance || l.needed.contains(targetIdx) {
+		return true
+	}
+	return slices.ContainsFunc(l.order[:l.depth], func(s int32) bool { return l.needed.contains(l.assigned[s]) })
 }
 
 func (l *assignmentIter) next(work *stepBudget) bool {
@@ -251,7 +295,7 @@ func (l *assignmentIter) next(work *stepBudget) bool {
 		}
 		targetIdx := l.domains[s][l.cursor[l.depth]]
 		l.cursor[l.depth]++
-		if l.solver.decide(l.depth, targetIdx) {
+		if l.mayTry(targetIdx) && l.solver.decide(l.depth, targetIdx) {
 			l.assigned[s] = targetIdx
 			l.depth++
 		}

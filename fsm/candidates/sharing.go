@@ -52,13 +52,17 @@ func (p *plan) includeAllSharing() {
 			return true
 		})
 	}
-	byNumber := func(a, b sharingProvider) int { return cmp.Compare(a.provider.Number(), b.provider.Number()) }
 	for _, k := range p.kinds { // their indexes must lead to the same providers as before
 		for i, old := range k.shared {
-			index, _ := slices.BinarySearchFunc(p.sharing, fitting[old], byNumber)
+			index, _ := slices.BinarySearchFunc(p.sharing, fitting[old], compareSharing)
 			k.shared[i] = int32(index) //nolint:gosec // provider numbers have 32 bits
 		}
 	}
+}
+
+// compareSharing is the order of plan.sharing.
+func compareSharing(a, b sharingProvider) int {
+	return cmp.Compare(a.provider.Number(), b.provider.Number())
 }
 
 // addSharing registers a provider that serves the members of its aggregates.
