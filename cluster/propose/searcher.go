@@ -87,7 +87,7 @@ func (s *searcher) queueLongSearch(req *chooseRequest, cause error) error {
 		return endedBeforeChoice(errs.Deadline, err)
 	}
 	if s.slowQueue == nil {
-		return errs.New(errs.Deadline, cause, "the claim needs fewer conditions, or fewer providers to search")
+		return errs.New(errs.TooLarge, cause, "the claim needs fewer conditions, or fewer providers to search")
 	}
 	select {
 	case s.slowQueue <- req:

@@ -21,7 +21,7 @@ func TestQueueLongSearch(t *testing.T) {
 		t.Fatalf("with room in the queue: got %v, want no error", err)
 	}
 	wantCode(t, quick.queueLongSearch(req, candidates.ErrTooHard), errs.Busy)
-	wantCode(t, new(searcher).queueLongSearch(req, candidates.ErrTooHard), errs.Deadline)
+	wantCode(t, new(searcher).queueLongSearch(req, candidates.ErrTooHard), errs.TooLarge) // final: a retry would fail too
 }
 
 // delayingContext makes a search take time in virtual time: each call of Err takes delay.
