@@ -26,8 +26,15 @@ func (e *SyntaxError) Error() string {
 // maxDepth limits nesting, so that a body cannot exhaust the stack.
 const maxDepth = 100
 
+// MaxValues limits the values of a body, each of which can take hundreds of bytes in
+// memory. A real body of 8 MiB has fewer.
+const MaxValues = 500_000
+
+// ErrTooManyValues means that the input has more than MaxValues values.
+var ErrTooManyValues = errors.New("too many values")
+
 // Parse parses one value: *Object, []any, string, json.Number, bool or nil. The
-// error is a *SyntaxError, unless the input is not valid UTF-8.
+// error is a *SyntaxError or ErrTooManyValues, unless the input is not valid UTF-8.
 func Parse(text []byte) (any, error) {
 	p := &parser{text: string(text)}
 	if strings.HasPrefix(p.text, "\ufeff") {
@@ -49,8 +56,9 @@ func Parse(text []byte) (any, error) {
 }
 
 type parser struct {
-	text string
-	pos  int
+	text   string
+	pos    int
+	values int // parsed so far
 }
 
 func (p *parser) fail(pos int, problem string) error {
@@ -78,6 +86,10 @@ func (p *parser) consume(c byte) bool {
 func (p *parser) value(depth int) (any, error) {
 	if depth > maxDepth {
 		return nil, p.fail(p.pos, "Nesting is too deep")
+	}
+	p.values++
+	if p.values > MaxValues {
+		return nil, ErrTooManyValues
 	}
 	start := p.pos
 	switch {

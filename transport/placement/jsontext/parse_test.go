@@ -1,6 +1,7 @@
 package jsontext
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,15 @@ func TestParseErrors(t *testing.T) {
 	} {
 		if _, err := Parse([]byte(text)); err == nil || err.Error() != want {
 			t.Errorf("%.20q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestParseLimitsValues(t *testing.T) {
+	for elements, want := range map[int]error{MaxValues - 1: nil, MaxValues: ErrTooManyValues} { // the list is a value too
+		text := "[0" + strings.Repeat(",0", elements-1) + "]"
+		if _, err := Parse([]byte(text)); !errors.Is(err, want) {
+			t.Errorf("%d elements: got %v, want %v", elements, err, want)
 		}
 	}
 }
