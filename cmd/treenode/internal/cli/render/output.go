@@ -1,12 +1,16 @@
 package render
 
 import (
+	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
@@ -49,10 +53,36 @@ func unwrapPage(w io.Writer) io.Writer {
 
 // JSON prints value as indented JSON.
 func JSON(out io.Writer, value any) error {
-	e := json.NewEncoder(out)
+	e := json.NewEncoder(controlEscaper{out})
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
 	return e.Encode(value)
+}
+
+// controlEscaper writes \u escapes for the characters that isUnescapedControl reports. It is for
+// whole JSON or YAML documents that have them only in double quotes.
+type controlEscaper struct{ out io.Writer }
+
+func (e controlEscaper) Write(text []byte) (int, error) {
+	var escaped []byte
+	rest := text
+	for at := bytes.IndexFunc(rest, isUnescapedControl); at >= 0; at = bytes.IndexFunc(rest, isUnescapedControl) {
+		r, size := utf8.DecodeRune(rest[at:])
+		escaped = fmt.Appendf(append(escaped, rest[:at]...), `\u%04x`, r)
+		rest = rest[at+size:]
+	}
+	if escaped != nil {
+		rest = append(escaped, rest...)
+	}
+	if _, err := e.out.Write(rest); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
+
+// isUnescapedControl reports whether a terminal may act on r, although encoders leave it as it is.
+func isUnescapedControl(r rune) bool {
+	return r > '~' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r))
 }
 
 // Table prints a header and rows, wrapped to the output width. The columns named in wide appear
