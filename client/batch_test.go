@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -58,7 +59,7 @@ func (n *scriptedNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		n.batches++
 	}
 	n.mu.Unlock()
-	if !pause(r.Context(), slowest) {
+	if !sleep.For(r.Context(), slowest) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.canceled++

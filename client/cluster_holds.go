@@ -3,13 +3,15 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // followBeforeLeasesEnd switches a client with persistent holds to a cluster that has replaced its own, until ctx ends.
 // A renewal finds that out too, but only after it has waited for each silent member, and not while an earlier
 // decision to stay holds. A lease may end before that.
 func (c *Client) followBeforeLeasesEnd(ctx context.Context) {
-	for pause(ctx, tickInterval) {
+	for sleep.For(ctx, tickInterval) {
 		own, lease := c.PinnedCluster(), c.renewer.overdueLease()
 		if own == "" || lease == 0 {
 			continue
@@ -23,7 +25,7 @@ func (c *Client) followBeforeLeasesEnd(ctx context.Context) {
 				(*abort)()
 			}
 		}
-		pause(ctx, renewTimeout(lease))
+		sleep.For(ctx, renewTimeout(lease))
 	}
 }
 

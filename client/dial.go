@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/url"
 	"time"
+
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // lookupInterval is how often a client with holds looks up the names of its endpoints.
@@ -13,7 +15,7 @@ const lookupInterval = 15 * time.Second
 // only the leader, whose machine may also be that of the name server. The interval also spans successive holds.
 func (c *Client) keepAddresses(ctx context.Context) {
 	r := c.renewer
-	for c.customHTTP == nil && pause(ctx, max(tickInterval, time.Duration(r.nextLookup.Load())-r.now())) {
+	for c.customHTTP == nil && sleep.For(ctx, max(tickInterval, time.Duration(r.nextLookup.Load())-r.now())) {
 		r.nextLookup.Store(int64(r.now() + lookupInterval))
 		all, _ := c.endpoints.withMembers()
 		for _, e := range all {

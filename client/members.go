@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/internal/jitter"
 	"github.com/treenode/treenode/internal/memberfile"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -101,7 +102,7 @@ func (c *Client) probeSkipped() {
 // finishProbes lets a short program learn what responds at a skipped endpoint. It does not wait for a machine that is off.
 func (c *Client) finishProbes() {
 	if ctx := c.connectedProbe.Swap(nil); ctx != nil {
-		pause(*ctx, maxProbeWait)
+		sleep.For(*ctx, maxProbeWait)
 	}
 	c.survey.wait(context.Background())
 }

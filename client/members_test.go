@@ -18,6 +18,7 @@ import (
 
 	"github.com/treenode/treenode/internal/memberfile"
 	"github.com/treenode/treenode/internal/memberlist"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -75,7 +76,7 @@ func (n *fakeNetwork) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	n.mu.Unlock()
 	if m.cluster == "" {
-		pause(r.Context(), dialTimeout)
+		sleep.For(r.Context(), dialTimeout)
 		return nil, os.ErrDeadlineExceeded
 	}
 	resp := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}")), Request: r}

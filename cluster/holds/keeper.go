@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -162,10 +163,7 @@ func (k *Keeper) releaseExpired(ctx context.Context, e expired) {
 		default:
 			// The outcome is unknown, so write the entry again. That is safe because claims that are
 			// already released are skipped.
-			select {
-			case <-time.After(writeRetryDelay):
-			case <-ctx.Done():
-			}
+			sleep.For(ctx, writeRetryDelay)
 		}
 	}
 	if ctx.Err() == nil && e.byLease+e.byTime > 0 {

@@ -9,6 +9,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // scrubPause is how long Scrub sleeps between batches of entries.
@@ -106,10 +107,8 @@ func (s *Store) scrubStructure(ctx context.Context) error {
 		default:
 			return s.watch.reportCorrupt(&CorruptError{Path: s.path, Reason: "cannot read the database structure", Err: err})
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Duration(try)*10*scrubPause) {
 			return ctx.Err()
-		case <-time.After(time.Duration(try) * 10 * scrubPause):
 		}
 	}
 }

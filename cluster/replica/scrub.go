@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cluster/event"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // scrubRetryInterval is the pause after a scrub that could not open a file.
@@ -41,9 +42,6 @@ func (r *Replica) scrub() {
 				return
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 	}
 }

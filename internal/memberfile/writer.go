@@ -2,11 +2,10 @@ package memberfile
 
 import (
 	"encoding/json"
-	"errors"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/treenode/treenode/internal/atomicfile"
 )
 
 // Writer writes states in the background, one at a time. The zero value is ready, and safe for concurrent use.
@@ -69,19 +68,10 @@ func write(path string, s State) error {
 	if len(s.Members) == 0 && s.Preferred == "" {
 		return Remove(path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".members-*")
+	text, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	// The directory's owner must be able to read what a command under sudo has written.
-	_ = f.Chmod(0o644) // the directory is private, and some file systems have no modes
-	// There is no sync, for which a short command would have to wait.
-	err = errors.Join(json.NewEncoder(f).Encode(s), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	// The directory's owner must be able to read what a command under sudo has written, and a short command must not wait for a sync.
+	return atomicfile.Publish(path, append(text, '\n'))
 }

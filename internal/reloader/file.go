@@ -2,9 +2,10 @@ package reloader
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"syscall"
+
+	"github.com/treenode/treenode/internal/limitread"
 )
 
 // ReadFile reads a file of at most maxBytes. A named pipe without a writer reads as empty, because
@@ -15,9 +16,5 @@ func ReadFile(path string, maxBytes int) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	content, err := io.ReadAll(io.LimitReader(f, int64(maxBytes)+1))
-	if len(content) > maxBytes {
-		return nil, fmt.Errorf("%s: the file is larger than %d bytes", path, maxBytes)
-	}
-	return content, err
+	return limitread.All(f, maxBytes, fmt.Errorf("%s: the file is larger than %d bytes", path, maxBytes))
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 )
 
-// lazyRegexp may be imported wherever the standard library may.
 const lazyRegexp = module + "/internal/lazyregexp"
 
 // constantString evaluates literals, the package's constants, and their sums.

@@ -2,9 +2,10 @@ package auth
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"syscall"
+
+	"github.com/treenode/treenode/internal/limitread"
 )
 
 // ReadPrivate reads a file that holds secrets. It fails if the file is accessible to anyone but its
@@ -27,14 +28,7 @@ func ReadPrivate(path string, maxBytes int64) ([]byte, error) {
 		remedy := privacyRemedy(path, isOwnedByRoot(info), os.Geteuid(), os.Getegid())
 		return nil, fmt.Errorf("%s holds secrets but is accessible to other users (mode %04o): %s", path, info.Mode().Perm(), remedy)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if int64(len(data)) > maxBytes {
-		return nil, fmt.Errorf("%s is too large: the limit is %d bytes", path, maxBytes)
-	}
-	return data, nil
+	return limitread.OpenedFile(f, int(maxBytes))
 }
 
 func isPrivate(info os.FileInfo) bool {

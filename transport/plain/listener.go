@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // Listener accepts connections from another listener and serves their plain
@@ -71,16 +73,10 @@ const retireGrace = 250 * time.Millisecond
 func (l *Listener) Retire(ctx context.Context) {
 	l.retired.Store(true)
 	l.mu.Lock()
-	unused := !l.used
+	used := l.used
 	l.mu.Unlock()
-	if unused {
-		return
-	}
-	timer := time.NewTimer(retireGrace)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+	if used {
+		sleep.For(ctx, retireGrace)
 	}
 }
 

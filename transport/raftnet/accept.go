@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/peer"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // accept accepts connections until the port is closed.
@@ -21,10 +22,8 @@ func (n *Net) accept() {
 			}
 			delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
 			n.rejections.warn(rejectAcceptError, "cannot accept peer connections", "error", err)
-			select {
-			case <-n.ctx.Done():
+			if !sleep.For(n.ctx, delay) {
 				return
-			case <-time.After(delay):
 			}
 			continue
 		}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/treenode/treenode/internal/redact"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -98,7 +99,7 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 		}
 		body = compressed.Bytes()
 	}
-	if !sleep(ctx, time.Until(c.notBefore)) {
+	if pause := time.Until(c.notBefore); pause > 0 && !sleep.For(ctx, pause) {
 		return fmt.Errorf("the trace collector at %s has asked for a pause until %s", redact.URL(c.url), c.notBefore.Format(time.RFC3339))
 	}
 	for backoff := c.initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
@@ -107,22 +108,9 @@ func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceS
 			return err
 		}
 		// Add jitter, because several nodes may be retrying the same collector.
-		if !sleep(ctx, max(backoff/2+rand.N(backoff), time.Until(c.notBefore))) { //nolint:gosec // not secret
+		if !sleep.For(ctx, max(backoff/2+rand.N(backoff), time.Until(c.notBefore))) { //nolint:gosec // not secret
 			return err
 		}
-	}
-}
-
-// sleep waits for d, and reports whether ctx has lasted that long.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return true
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/memlimit"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // The values of peer.Hello.Memory.
@@ -136,9 +137,7 @@ func (g *Guard) Lead(ctx context.Context) {
 		if s.warns {
 			interval = lowCheckInterval
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return
 		}
 	}

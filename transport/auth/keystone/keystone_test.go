@@ -91,7 +91,7 @@ func newFixture(t *testing.T, change func(*Config)) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.service.wait = func(ctx context.Context, _ time.Duration) error { return ctx.Err() }
+	a.service.wait = func(ctx context.Context, _ time.Duration) bool { return ctx.Err() == nil }
 	w.Authenticator = a
 	return w
 }

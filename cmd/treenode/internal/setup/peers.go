@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/internal/fault"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/certs"
 	"github.com/treenode/treenode/transport/raftnet"
 )
@@ -179,10 +180,8 @@ func (in *Installation) awaitRestart(ctx context.Context) *PostponedError {
 		if postponed == nil || attempt == surveyAttempts {
 			return postponed
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, surveyInterval) {
 			return postponed
-		case <-time.After(surveyInterval):
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/internal/redial"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/diagnosis"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -181,10 +182,8 @@ func poll(ctx context.Context, check func() error) error {
 		if ctx.Err() == nil || last == nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pollInterval) {
 			return last
-		case <-time.After(pollInterval):
 		}
 	}
 }

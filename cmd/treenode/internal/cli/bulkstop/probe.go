@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,7 +34,7 @@ func (p *Plan) resolveProbes(ctx context.Context, canceled []string) error {
 	if len(probes) == 0 {
 		return nil
 	}
-	if !lifecycle.Pause(ctx, watchDelay-time.Since(p.canceledAt)) {
+	if !sleep.For(ctx, watchDelay-time.Since(p.canceledAt)) {
 		return context.Cause(ctx)
 	}
 	for _, j := range probes {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -65,7 +65,7 @@ func (p *Plan) Wait(ctx context.Context) (cutShort []wire.Consumer, _ error) {
 		if len(left) == 0 {
 			return cutShort, nil
 		}
-		if !lifecycle.Pause(ctx, pollInterval) {
+		if !sleep.For(ctx, pollInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}

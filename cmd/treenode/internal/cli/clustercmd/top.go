@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const minTopInterval = 200 * time.Millisecond
@@ -37,8 +38,8 @@ func NewTop() *cobra.Command {
 				return err
 			}
 			if !render.IsTerminal(s.Cmd.OutOrStdout()) || once || s.Format != session.Formats[0] {
-				if err := sleep(ctx, every); err != nil {
-					return err
+				if !sleep.For(ctx, every) {
+					return ctx.Err()
 				}
 				if err := w.sample(ctx); err != nil {
 					return err

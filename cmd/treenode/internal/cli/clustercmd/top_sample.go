@@ -86,18 +86,6 @@ func (f fullProvider) share() float64 {
 	return float64(f.Used) / float64(f.Capacity)
 }
 
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // sample queries the cluster and each member, and computes rates since the previous sample.
 func (w *topSampler) sample(ctx context.Context) error {
 	c, err := w.s.Members(ctx)

@@ -18,8 +18,8 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/joblog"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -157,7 +157,7 @@ func followLog(ctx context.Context, s *session.Session, log *joblog.Reader, j *w
 			if i := slices.IndexFunc(list.Jobs, func(other wire.Job) bool { return other.ID == j.ID && other.Log != "" }); i >= 0 {
 				latest.Store(&list.Jobs[i])
 			}
-			if over || err != nil || !lifecycle.Pause(ctx, pollInterval) {
+			if over || err != nil || !sleep.For(ctx, pollInterval) {
 				ended <- err
 				return
 			}

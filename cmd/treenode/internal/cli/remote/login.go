@@ -14,8 +14,8 @@ import (
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/reload"
-	"github.com/treenode/treenode/cmd/treenode/internal/host/smallfile"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/stall"
+	"github.com/treenode/treenode/internal/limitread"
 )
 
 // Target is the cluster that a command connects to.
@@ -114,7 +114,7 @@ func (t Target) tlsSource(s *Settings) func() (*tls.Config, error) {
 func (c *Conn) Login(user, token string) (login.Login, error) {
 	l := login.Login{CA: c.target.storedCA, User: user, Token: token}
 	if path := c.target.caFile; path != "" {
-		ca, err := smallfile.Read(path, 1<<20)
+		ca, err := limitread.File(path, 1<<20)
 		if err != nil {
 			return l, cmdutil.Usagef("--cacert: %w", err)
 		}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -50,7 +50,7 @@ func (r *retry) settledJobs(ctx context.Context, refs []string) ([]wire.Job, err
 		if err := waiter.Revive(ctx); err != nil { // it is the waiter that cancels a job after a failure
 			return nil, err
 		}
-		if !lifecycle.Pause(ctx, endingInterval) {
+		if !sleep.For(ctx, endingInterval) {
 			return nil, context.Cause(ctx)
 		}
 	}

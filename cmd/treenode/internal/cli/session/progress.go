@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/redial"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -35,10 +36,8 @@ func (s *Session) startProgress() (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for wait := firstProbeDelay; ; wait = probeInterval {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, wait) {
 				return
-			case <-time.After(wait):
 			}
 			if !isTerminal {
 				if l := s.Probe(ctx); l.AllRefused() && ctx.Err() == nil {

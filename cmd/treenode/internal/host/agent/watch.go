@@ -7,6 +7,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // A pass sees only the last second of a GPU's work. That is not enough to stop a job. So while the cluster says that
@@ -55,10 +56,7 @@ func (w *watch) run(ctx context.Context, read func(context.Context) (map[string]
 		if err != nil || time.Since(began) > maxWatchGap { // the reading proves nothing; a slow driver must not be kept busy
 			pause = time.Minute
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, pause)
 	}
 }
 

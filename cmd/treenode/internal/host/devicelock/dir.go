@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/treenode/treenode/internal/atomicfile"
 	"github.com/treenode/treenode/internal/memberfile"
 )
 
@@ -98,14 +99,7 @@ func (d Dir) WriteFile(name string, data []byte) error {
 	if err := createDir(string(d)); err != nil {
 		return err
 	}
-	tempPath := d.path(name + ".new")
-	if err := os.WriteFile(tempPath, data, 0o600); err != nil {
-		return err
-	}
-	if err := os.Chmod(tempPath, 0o644); err != nil { //nolint:gosec // world-readable regardless of the umask
-		return err
-	}
-	return os.Rename(tempPath, d.path(name))
+	return atomicfile.Publish(d.path(name), data)
 }
 
 // createDir creates a world-readable directory, unless it exists.

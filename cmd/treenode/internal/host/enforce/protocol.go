@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/nvsmi"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -98,9 +99,7 @@ func call(ctx context.Context, runDir string, req request, wait time.Duration) (
 		if again := resp.Busy || (down && time.Since(start) < wait); !again {
 			return resp, err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, retryInterval) {
 			return resp, err
 		}
 	}

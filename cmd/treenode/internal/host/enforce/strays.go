@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/guard"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // This file watches for strays: processes that have left their job's scope. A stray can open every GPU, so the
@@ -57,10 +58,8 @@ type strayWatcher struct {
 // watch sends at most one stop, and returns when the context ends.
 func (w *strayWatcher) watch(ctx context.Context, stops chan<- process.Stop) {
 	for pause := minLookInterval; ; {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		began := time.Now()
 		reason := w.look(ctx)

@@ -3,13 +3,14 @@ package hardware
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/treenode/treenode/internal/limitread"
 )
 
 // Root is the directory that represents the machine's "/": either "/" itself, or a
@@ -62,12 +63,9 @@ func (r Root) read(path string) ([]byte, *FileError) {
 	if err != nil {
 		return nil, fileError(path, err)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	data, err := limitread.All(f, maxFileBytes, fmt.Errorf("larger than %d bytes", maxFileBytes))
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fileError(path, err)
-	}
-	if len(data) > maxFileBytes {
-		return nil, fileError(path, fmt.Errorf("larger than %d bytes", maxFileBytes))
 	}
 	return data, nil
 }

@@ -148,12 +148,5 @@ func revoke(user string) error {
 	if len(kept) == len(text) {
 		return nil
 	}
-	file, err := atomicfile.Create(path)
-	if err != nil {
-		return err
-	}
-	if _, err = file.Write(kept); err == nil {
-		err = file.Commit()
-	}
-	return errors.Join(err, file.Abort())
+	return atomicfile.Replace(path, kept)
 }

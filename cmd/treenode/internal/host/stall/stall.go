@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // Threshold is how long an operation must take to count as stalled. It is below the timeouts of checks and offers.
@@ -72,10 +73,8 @@ func awaitInSteps(operation context.Context, limit time.Duration) {
 	for range limit / step {
 		// An operation that only waits for a processor gets its turn first.
 		runtime.Gosched()
-		select {
-		case <-operation.Done():
+		if !sleep.For(operation, step) {
 			return
-		case <-time.After(step):
 		}
 	}
 }

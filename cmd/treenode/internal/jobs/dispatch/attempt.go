@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -38,7 +38,7 @@ func (f *Fleet) watchAttempt(ctx context.Context, name string) {
 		return
 	}
 	h := f.Hosts.host(m.Name)
-	for lifecycle.Pause(ctx, attemptInterval) && f.attempt.Load() != nil {
+	for sleep.For(ctx, attemptInterval) && f.attempt.Load() != nil {
 		if _, err := f.Client.Provider(ctx, m.UUID); client.CodeOf(err) == wire.CodeProviderNotFound {
 			f.Prune(ctx)
 			continue

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/sshkey"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // This file uses the user's service manager, with which processes outlive logins. The manager runs from boot to shutdown only
@@ -95,7 +95,7 @@ func HasScopes(ctx context.Context) bool {
 		if runManager(ctx, append(slices.Clone(scopeArgs), "true")...) == nil {
 			return true
 		}
-		if wasUp || !lifecycle.Pause(ctx, managerPause) {
+		if wasUp || !sleep.For(ctx, managerPause) {
 			return false
 		}
 	}

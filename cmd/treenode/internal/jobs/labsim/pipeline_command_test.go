@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/projectcopy"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -137,13 +138,13 @@ func (c *taskCommand) Run(command process.Command, control process.Control) (pro
 	var f fate
 	c.unlessKilled(func() { f = c.begin(command.Env) })
 	control.Started()
-	lifecycle.Pause(c.ctx, workTime)
+	sleep.For(c.ctx, workTime)
 	c.unlessKilled(func() { c.meet(f) })
 	result, endsItself := ownResults[f]
 	if !endsItself {
 		select {
 		case stop := <-control.Stops:
-			lifecycle.Pause(c.ctx, stop.Grace)
+			sleep.For(c.ctx, stop.Grace)
 			result = stop.Result
 		case <-c.ctx.Done():
 		}

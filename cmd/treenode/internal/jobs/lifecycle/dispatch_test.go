@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -57,7 +58,7 @@ func (b *box) submitSlowCopy(length time.Duration, waited *time.Duration) *testS
 		if claimed[claim.Hold.Consumer].IsZero() {
 			claimed[claim.Hold.Consumer] = time.Now()
 		}
-		Pause(ctx, time.Until(end))
+		sleep.For(ctx, time.Until(end))
 		*waited = time.Since(claimed[claim.Hold.Consumer])
 	}
 	s.waiter = b.dispatch(o)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -42,7 +43,7 @@ func (r *runner) objectToNotices(ctx context.Context, own string) {
 		r.objectToNotice(ctx, own)
 	}
 	outer := slices.DeleteFunc(slices.Clone(r.Outer), func(consumer string) bool { return consumer == own })
-	for running := len(outer) > 0; running; running = Pause(ctx, outerInterval) {
+	for running := len(outer) > 0; running; running = sleep.For(ctx, outerInterval) {
 		for _, consumer := range outer {
 			r.objectToNotice(ctx, consumer)
 		}
@@ -63,7 +64,7 @@ type gpuUse struct{ readings, percentSum, peakMiB int64 }
 // driver, and leaves out a GPU that other jobs may share.
 func (r *runner) followUse(ctx context.Context) {
 	var use gpuUse
-	for last := time.Now(); Pause(ctx, useInterval); {
+	for last := time.Now(); sleep.For(ctx, useInterval); {
 		reading := r.machine.LastReading()
 		if reading == nil || !reading.At.Add(-reading.Took).After(last) {
 			continue

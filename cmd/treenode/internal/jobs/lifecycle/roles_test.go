@@ -15,6 +15,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
@@ -252,7 +253,7 @@ func TestDeliveryOfAttachedJobIgnoresRecordOfAnotherUser(t *testing.T) {
 		s := &testSubmission{box: b, offers: make(chan OfferedJob, 1), replies: make(chan error, 1)}
 		o := dispatchOptions(trialID, s)
 		end := time.Now().Add(3 * deliveryCheckInterval)
-		o.Recorded, o.Deliver = true, func(ctx context.Context, _ client.ClaimDetails) { Pause(ctx, time.Until(end)) }
+		o.Recorded, o.Deliver = true, func(ctx context.Context, _ client.ClaimDetails) { sleep.For(ctx, time.Until(end)) }
 		s.waiter = b.dispatchAs(dispatchingAttached, o).awaitState(Offering)
 		foreign := wire.EndJob{Job: wire.JobSpec{ID: trialID, Project: "speech", User: "bob"}, State: wire.JobCanceled}
 		time.Sleep(time.Second) // the record is then the newer of the two jobs with the ID

@@ -20,7 +20,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/stall"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // This file has the functions with which commands call the waiter.
@@ -190,7 +190,7 @@ func (d Dir) reach(ctx context.Context) (net.Conn, error) {
 		if conn := d.dial(); conn != nil {
 			return conn, nil
 		}
-		if !lifecycle.Pause(ctx, pause) {
+		if !sleep.For(ctx, pause) {
 			return nil, fmt.Errorf("your waiter has not started in time, or runs in another container and has locked %s", d.path(lockFile))
 		}
 	}

@@ -30,6 +30,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/jobfield"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -422,7 +423,7 @@ func (w *testWaiter) Run(_ context.Context, start *dispatch.Start, flags, env []
 
 func (w *testWaiter) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	if w.mustWait(r) { // the store would wait while mu is held, which stops the clock
-		if !lifecycle.Pause(r.Context(), 2*time.Second) {
+		if !sleep.For(r.Context(), 2*time.Second) {
 			return nil, r.Context().Err()
 		}
 		reply := httptest.NewRecorder()

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/precondition"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -46,7 +46,7 @@ func (s *server) watchGates(ctx context.Context) {
 				return err
 			})
 		}
-		if !lifecycle.Pause(ctx, min(gateRest*time.Since(began), maxGatePause)) {
+		if !sleep.For(ctx, min(gateRest*time.Since(began), maxGatePause)) {
 			return
 		}
 		var next <-chan time.Time

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -86,7 +86,7 @@ func (t *turn) pass() {
 
 // watchParked compares the parked jobs with their records, from time to time and when a job in the queue is canceled.
 func (s *server) watchParked(ctx context.Context) {
-	for lifecycle.Pause(ctx, minParkedInterval) {
+	for sleep.For(ctx, minParkedInterval) {
 		select {
 		case <-s.jobEnded:
 		case <-time.After(parkedInterval):

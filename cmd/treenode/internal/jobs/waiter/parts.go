@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/jobfield"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -37,7 +38,7 @@ func (s *server) follow(ctx context.Context, e *entry) {
 
 // watchParts follows the running parts until the context ends.
 func (s *server) watchParts(ctx context.Context) {
-	for lifecycle.Pause(ctx, partsInterval) {
+	for sleep.For(ctx, partsInterval) {
 		for _, entries := range s.runningParts() {
 			s.ask(ctx, entries[0].id, func(c *client.Client, o *Order) error { return s.followParts(ctx, c, o, entries) })
 		}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // This file accepts connections, and decides which jobs are in the cluster's queue.
@@ -146,7 +146,7 @@ func (s *server) run(ctx context.Context, listener Listener) error {
 		return err
 	}
 	go func() {
-		for s.dir.prune(s.filesInUse); lifecycle.Pause(ctx, housekeepingInterval); s.dir.prune(s.filesInUse) {
+		for s.dir.prune(s.filesInUse); sleep.For(ctx, housekeepingInterval); s.dir.prune(s.filesInUse) {
 			s.program.upgrade(ctx, "")
 		}
 	}()
@@ -174,7 +174,7 @@ func (s *server) run(ctx context.Context, listener Listener) error {
 		case s.isIdle():
 			return nil
 		case !errors.Is(err, os.ErrDeadlineExceeded): // the process may be out of file descriptors
-			lifecycle.Pause(ctx, idleFor)
+			sleep.For(ctx, idleFor)
 		}
 		<-slots
 	}
@@ -186,7 +186,7 @@ func (s *server) save(ctx context.Context, o *Order) error {
 	err := s.dir.save(o)
 	if err != nil && s.unwritable.Swap(&err) == nil {
 		go func() {
-			for lifecycle.Pause(ctx, writeTestInterval) {
+			for sleep.For(ctx, writeTestInterval) {
 				if s.dir.checkWritable() == nil {
 					break
 				}
@@ -379,7 +379,7 @@ func (s *server) resume(ctx context.Context, e *entry, t *turn) {
 		recordedIn = "" // its record has changed
 	}
 	// The home may be missing for a while. If it stays so, the next waiter finds the order.
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < dispatch.MissingFor; lifecycle.Pause(ctx, retryInterval) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < dispatch.MissingFor; sleep.For(ctx, retryInterval) {
 		o, err := s.dir.load(e.id)
 		if err == nil {
 			err = s.dir.loadEnvironment(o)

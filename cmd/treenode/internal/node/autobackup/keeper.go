@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/disk"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -84,9 +85,7 @@ func (k *Keeper) Run(ctx context.Context, node Node) {
 		} else {
 			k.failure.Store(nil)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/reloader"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -142,9 +143,7 @@ func (n *Notifier) Run(ctx context.Context, node Node) {
 		if err := n.step(ctx, node, time.Now()); err != nil && ctx.Err() == nil {
 			n.config.Logger.Warn("cannot post a message to the webhook", "error", err)
 		}
-		select {
-		case <-time.After(scanInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, scanInterval) {
 			return
 		}
 	}

@@ -1,4 +1,4 @@
-package wholefile_test
+package atomicfile_test
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/treenode/treenode/cluster/wholefile"
+	"github.com/treenode/treenode/internal/atomicfile"
 )
 
 // wantOnlyFile checks a file's content and mode, and that its directory has no
@@ -34,7 +34,7 @@ func TestWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, content := range []string{"one", "two"} {
-		if err := wholefile.Write(path, []byte(content)); err != nil {
+		if err := atomicfile.Write(path, []byte(content)); err != nil {
 			t.Fatal(err)
 		}
 		wantOnlyFile(t, path, content)
@@ -47,23 +47,23 @@ func TestWriteFails(t *testing.T) {
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := wholefile.Write(path, []byte("content")); err == nil {
+	if err := atomicfile.Write(path, []byte("content")); err == nil {
 		t.Error("a directory was replaced")
 	}
 	if _, err := os.Lstat(path + ".new"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the unfinished file: %v", err)
 	}
-	if err := wholefile.Write(filepath.Join(path, "none", "file"), nil); !errors.Is(err, fs.ErrNotExist) {
+	if err := atomicfile.Write(filepath.Join(path, "none", "file"), nil); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("below nothing: %v", err)
 	}
 }
 
 func TestCreate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	if err := wholefile.Create(path, []byte("one")); err != nil {
+	if err := atomicfile.Create(path, []byte("one")); err != nil {
 		t.Fatal(err)
 	}
-	if err := wholefile.Create(path, []byte("two")); !errors.Is(err, fs.ErrExist) {
+	if err := atomicfile.Create(path, []byte("two")); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("a second time: %v", err)
 	}
 	wantOnlyFile(t, path, "one")
@@ -72,7 +72,7 @@ func TestCreate(t *testing.T) {
 func TestBegin(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	for _, place := range []bool{true, false} {
-		f, err := wholefile.Begin(path)
+		f, err := atomicfile.Begin(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,11 +80,38 @@ func TestBegin(t *testing.T) {
 			t.Fatal(err)
 		}
 		if place {
-			err = f.Place()
+			err = f.Commit()
 		}
-		if err := errors.Join(err, f.Drop(), f.Drop()); err != nil {
+		if err := errors.Join(err, f.Abort(), f.Abort()); err != nil {
 			t.Fatal(err)
 		}
 		wantOnlyFile(t, path, "placed")
+	}
+}
+
+func TestReplaceAndPublish(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := atomicfile.Publish(path, []byte("public")); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o644 {
+		t.Errorf("got %v, %v after Publish; want mode 0644", info, err)
+	}
+	if err := atomicfile.Replace(path, []byte("private")); err != nil {
+		t.Fatal(err)
+	}
+	wantOnlyFile(t, path, "private")
+}
+
+func TestFailedRenameLeavesNoTemporaryFile(t *testing.T) {
+	for name, write := range map[string]func(string, []byte) error{"Write": atomicfile.Write, "Replace": atomicfile.Replace, "Publish": atomicfile.Publish} {
+		path := filepath.Join(t.TempDir(), "directory")
+		if err := os.Mkdir(path, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		err := write(path, []byte("content"))
+		if entries, _ := os.ReadDir(filepath.Dir(path)); err == nil || len(entries) != 1 {
+			t.Errorf("%s onto a directory: got %v and the entries %v, want an error and only the directory", name, err, entries)
+		}
 	}
 }

@@ -1,0 +1,2 @@
+// Package sleep waits for a duration unless a context ends first.
+package sleep
