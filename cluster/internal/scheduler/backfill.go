@@ -113,7 +113,7 @@ func (r *Round) window(e *Entry) tree.Time {
 
 // tryBackfill accepts or rejects an entry whose end is within its window, or returns false if it has to wait.
 func (r *Round) tryBackfill(e *Entry) bool {
-	if end := r.endIfStarted(e.claim); end == never || end > r.window(e) {
+	if end := r.endIfStarted(e.claim); end == never || end > r.window(e) || (r.settleFor(e) && end > r.window(e)) {
 		return false
 	}
 	if e.group.shape.blockedIn != r.rounds && r.try(e, r.state, true) {
@@ -139,7 +139,15 @@ func (r *Round) tryGap(e *Entry) bool {
 	if end == never || (end > g.until && !nested) {
 		return false
 	}
+	if r.settleFor(e) {
+		return r.tryGap(e)
+	}
 	return r.try(e, r.openUntil(g, end, nested), true)
+}
+
+// settleFor calls settleTimes if an entry's gap may depend on a crowd, and reports whether the gap may have changed.
+func (r *Round) settleFor(e *Entry) bool {
+	return slices.ContainsFunc(r.crowded, func(res *reservation) bool { return res.owner.claim.sharesClassWith(e.claim) }) && r.settleTimes()
 }
 
 // yieldsTo reports whether a claim may use some of the reservations, however long it lasts.
@@ -150,9 +158,15 @@ func (g gap) isStuck() bool {
 	return slices.ContainsFunc(g.reservations, func(res *reservation) bool { return res.stuck })
 }
 
+// mayHaveEnd reports false if a window is costly, because it depends on the claims under a limit, and is of no use to
+// the entries of a group.
+func (r *Round) mayHaveEnd(entries []*Entry) bool {
+	return len(r.shares.untimed) == 0 || slices.ContainsFunc(entries, func(e *Entry) bool { return r.endIfStarted(e.claim) != never })
+}
+
 // nextShort drops the entries of a blocked group up to the first that is short enough for backfill.
 func (r *Round) nextShort(entries []*Entry) []*Entry {
-	if len(entries) == 0 {
+	if len(entries) == 0 || !r.mayHaveEnd(entries) {
 		return nil
 	}
 	until := r.window(entries[0])

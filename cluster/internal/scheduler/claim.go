@@ -26,6 +26,7 @@ type Claim struct {
 	project, user string
 	shape         Shape
 	amounts       []candidates.Resource // totals over all consumers, one per class
+	limitParts    []limitPart           // what the amounts count towards limits, with the user's limits first
 	gpus          int64                 // the total of GPUs
 	size          int                   // approximate memory in bytes
 	// within are the claims of the jobs that the client runs in, which can't end before it has been served.
@@ -35,6 +36,9 @@ type Claim struct {
 	// person is the user, or else the login name. submitted is set for a background job, for which nobody waits at a terminal.
 	person    string
 	submitted bool
+
+	// unsampled makes surveys for the claim read whole pools.
+	unsampled bool
 }
 
 // NewClaim describes a choice, which must not change afterwards. within are the claims of the jobs that the
@@ -69,6 +73,11 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 			c.amounts[i].Amount += res.Amount * int64(len(choice.Consumers))
 		}
 	}
+	totals := make([]tree.AllocationOf, len(c.amounts))
+	for i, res := range c.amounts {
+		totals[i] = tree.AllocationOf{Class: res.Class, Amount: res.Amount}
+	}
+	c.limitParts = partsOf(c.project, c.user, totals)
 	if i, ok := index[gpuinfo.Class]; ok {
 		c.gpus = c.amounts[i].Amount
 	}
@@ -107,6 +116,10 @@ func (c *Claim) competes(o *Claim) bool {
 	if !a.IsZero() && !b.IsZero() && a != b {
 		return false
 	}
+	return c.sharesClassWith(o)
+}
+
+func (c *Claim) sharesClassWith(o *Claim) bool {
 	return slices.ContainsFunc(o.amounts, func(theirs candidates.Resource) bool { return c.wants(theirs.Class) })
 }
 

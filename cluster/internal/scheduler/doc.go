@@ -39,7 +39,7 @@
 //     entries that compete for the same machines have one reservation.
 //   - An entry that a limit blocks gets its share, but reserves no machine.
 //   - An entry that no end can help keeps nothing.
-//   - An entry that waits for a held lock keeps nothing either, and the next rounds pass over its group (lock.go).
+//   - An entry that waits for a held lock or in a full pool finds nothing to keep, and the next rounds pass over its group (park.go).
 //
 // A later entry may use a reservation or a share only if the expected ends show that this can't delay the earlier entry
 // (backfill.go). Transactions that do not wait are checked against the same round (admit.go).
@@ -66,6 +66,13 @@
 //   - An extension of a backfilled job beyond the forecast is refused whenever a reservation might have to wait for it.
 //
 // # Pools
+//
+// A plan reads only a sample of a large pool of things (pool.go, crowd.go), so its cost does not depend on the pool's size.
+// These cases still read all holds or all of a pool:
+//
+//   - a backfill in the pool, an extension of one, and a forecast;
+//   - a plan that chooses among several large pools, or whose sample has an endless claim (a quick pass over the holds);
+//   - ids that are shared through aggregates, which every search for their class reads.
 //
 // An entry that needs GPUs and something from a pool, such as a licence, keeps its GPUs reserved on one machine while it
 // waits for the pool. The next entry reserves GPUs on another machine.

@@ -147,7 +147,9 @@ func (f *farm) newClaim(name string, gpus int64, options ...option) *testClaim {
 func (f *farm) join(name string, gpus int64, options ...option) *Entry {
 	f.t.Helper()
 	c := f.newClaim(name, gpus, options...)
-	e, err := f.scheduler.Add(Arrival{Since: tree.Time(f.arrivals)}, NewClaim(&c.choice, c.within...))
+	claim := NewClaim(&c.choice, c.within...)
+	claim.unsampled = f.scheduler.uncached
+	e, err := f.scheduler.Add(Arrival{Since: tree.Time(f.arrivals)}, claim)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -192,6 +192,9 @@ func (r *Round) adviseBefore(next *Entry) {
 		if next != nil && (e.claim.gpus == 0 || e.score() >= next.score()) {
 			return false
 		}
+		if r.window(e) != 0 {
+			r.settleFor(e)
+		}
 		if until := r.window(e); until != 0 && until < never-1 {
 			a.windows[e] = min(until, r.windowOfSuccessors(e))
 		}

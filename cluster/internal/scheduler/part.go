@@ -20,14 +20,25 @@ type part struct {
 	most []int64
 	// path is the machine and its ancestors. It is empty for a pool, which can serve any machine.
 	path []tree.UUID
+	// crowd is nil unless the part is in a large pool, of which usable is only a sample.
+	crowd *crowd
+}
+
+func (p *part) total() (total int64) {
+	for _, n := range p.amounts {
+		total += n
+	}
+	return total
+}
+
+// canUse reports whether the part could use an allocation once that is released.
+func (p *part) canUse(a tree.Allocation) bool {
+	return a.Class == p.class && (p.inCrowd(a.Provider) || slices.Contains(p.usable, a.Provider.UUID()))
 }
 
 // setMost sets p.most for a claim with the given number of consumers.
 func (p *part) setMost(s *tree.State, request *candidates.Request, consumers int) {
-	var total int64
-	for _, n := range p.amounts {
-		total += n
-	}
+	total := p.total()
 	p.most = slices.Repeat([]int64{total}, len(p.usable))
 	if !request.CountsDevices(p.class) {
 		return
@@ -112,7 +123,7 @@ func (p *part) roomAt(s *tree.State, enough func(supply []int64) bool, endOf fun
 		if !ok || service.Out(provider) {
 			continue
 		}
-		for c := range provider.Claims(tree.UUID{}) {
+		for _, c := range p.claimsOn(s, provider) {
 			if n := amountOf(c, id, p.class); n > 0 {
 				releases = append(releases, release{endOf(c), i, n})
 			}

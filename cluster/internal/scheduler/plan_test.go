@@ -83,8 +83,8 @@ func TestPlanAddsUpAllConsumers(t *testing.T) {
 	if want := []int64{2, 4}; !slices.Equal(amounts, want) || pl.machine != num(2) {
 		t.Errorf("got the amounts %v and a wait for %v, want %v and m2", amounts, pl.machine, want)
 	}
-	if awaited := pl.awaited(f.state); len(awaited) != 1 || awaited[0].Name() != "m2" {
-		t.Errorf("got %d awaited providers, want only m2", len(awaited))
+	if awaited := slices.Collect(pl.awaited(f.state)); !slices.Equal(awaited, []tree.UUID{f.consumer("running")}) {
+		t.Errorf("got the awaited consumers %v, want only the one on m2", awaited)
 	}
 }
 

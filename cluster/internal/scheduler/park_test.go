@@ -67,13 +67,19 @@ func TestParkedClaimIsJudgedAtItsNextPoll(t *testing.T) {
 }
 
 func TestChangeOfOnePoolIsPlannedAlone(t *testing.T) {
-	f, _ := newPools(t, licence, 10)
-	f.apply(tree.SetHold{Consumer: f.consumer("holder3"), For: time.Minute.Microseconds(), Lease: 30})
+	f := newFarm(t, 0, 0)
+	for id := 1; id <= 10; id++ { // each has a free id, so no claim is parked
+		f.addPool(poolSpec{id: id, size: 2, hold: timed})
+		f.apply(tree.Release{Consumers: []tree.UUID{holderOf(id, 0)}})
+		f.join("", 0, also(address, 2), below(id))
+	}
+	f.serve()
+	f.apply(tree.SetHold{Consumer: holderOf(3, 1), For: time.Minute.Microseconds(), Lease: 30})
 	in, pacer := f.input(), &countingPacer{}
 	in.Pacer = pacer
 	f.scheduler.Round(in, f)
-	if pacer.count > 1 {
-		t.Errorf("got %d plans, want at most 1", pacer.count)
+	if pacer.count != 1 {
+		t.Errorf("got %d plans, want 1", pacer.count)
 	}
 }
 
