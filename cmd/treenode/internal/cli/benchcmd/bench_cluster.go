@@ -40,6 +40,7 @@ func (o *benchFlags) measureLocalCluster(ctx context.Context) (result bench.Resu
 		return result, err
 	}
 	options := local.Options{Binary: binary, Dir: dir, Nodes: o.nodes, Args: append([]string{"--log-level", "warn"}, o.nodeArgs...)}
+	options.Log = io.Discard        // so that a full disk cannot hide why a node has failed
 	profiles := map[string]string{} // addresses by node
 	if o.profile != "" {
 		if profiles, err = profileAddresses(o.nodes); err != nil {

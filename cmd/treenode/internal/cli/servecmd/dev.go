@@ -250,6 +250,7 @@ func devCluster(o devOptions, portsExplicit bool, stderr io.Writer) (*local.Clus
 	}
 	options := local.Options{
 		Binary: binary, Dir: dir, Nodes: o.nodes, BasePort: o.basePort,
+		Log:    io.Discard, // so that a full disk cannot hide why a node has failed
 		Env:    []string{"TREENODE_QUEUE_ORDER=" + cmp.Or(os.Getenv("TREENODE_QUEUE_ORDER"), wire.OrderFair)},
 		ArgsOf: func(id string) []string { return []string{"--default-audit-dir", filepath.Join(dir, id, "audit")} },
 	}

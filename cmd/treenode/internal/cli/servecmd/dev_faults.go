@@ -221,7 +221,7 @@ func (r *faultRun) revive(ctx context.Context) (leader *local.Node, term uint64,
 			select {
 			case <-n.Exited():
 				if revivals[n.ID] == maxRevivals {
-					return nil, 0, fmt.Errorf("node %s keeps exiting (%s); see %s", n.ID, n.Exit(), n.LogPath())
+					return nil, 0, fmt.Errorf("a node keeps exiting: %w", n.ExitError())
 				}
 				revivals[n.ID]++
 				r.crashes.check(n)
