@@ -115,24 +115,23 @@ func TestHoldFollowsLongestDuration(t *testing.T) {
 	after := func(d time.Duration) *time.Time { return new(start.Add(d)) }
 	for name, c := range map[string]struct {
 		hold    wire.Hold
-		oldNode bool
+		unknown bool // the state does not say whether there is a limit
 		want    time.Duration
 	}{
-		"unchanged":                   {hold: wire.Hold{Latest: after(time.Hour)}, want: time.Hour},
-		"within the tolerance":        {hold: wire.Hold{Latest: after(time.Hour + endTolerance)}, want: time.Hour},
-		"raised":                      {hold: wire.Hold{Latest: after(2 * time.Hour)}, want: 2 * time.Hour},
-		"lowered":                     {hold: wire.Hold{Latest: after(time.Minute)}, want: time.Minute},
-		"lowered into the past":       {hold: wire.Hold{Latest: after(-time.Minute)}, want: 1},
-		"removed":                     {},
-		"removed, with an end":        {hold: wire.Hold{Until: after(time.Minute)}},
-		"not reported":                {oldNode: true, want: time.Hour},
-		"not reported, the same end":  {hold: wire.Hold{Until: after(time.Hour)}, oldNode: true, want: time.Hour},
-		"not reported, but a new end": {hold: wire.Hold{Until: after(2 * time.Hour)}, oldNode: true},
+		"unchanged":                  {hold: wire.Hold{Latest: after(time.Hour)}, want: time.Hour},
+		"within the tolerance":       {hold: wire.Hold{Latest: after(time.Hour + endTolerance)}, want: time.Hour},
+		"raised":                     {hold: wire.Hold{Latest: after(2 * time.Hour)}, want: 2 * time.Hour},
+		"lowered":                    {hold: wire.Hold{Latest: after(time.Minute)}, want: time.Minute},
+		"lowered into the past":      {hold: wire.Hold{Latest: after(-time.Minute)}, want: 1},
+		"removed":                    {},
+		"removed, with an end":       {hold: wire.Hold{Until: after(time.Minute)}},
+		"not reported":               {unknown: true, want: time.Hour},
+		"not reported, the same end": {hold: wire.Hold{Until: after(time.Hour)}, unknown: true, want: time.Hour},
 	} {
 		var end holdEnd
 		end.adoptLatest(claimState{now: start, hold: &wire.Hold{Latest: after(time.Hour)}}, 0)
 		state := claimState{now: start, hold: &c.hold}
-		if !c.oldNode {
+		if !c.unknown {
 			state.resumableFrom = 1
 		}
 		end.adoptLatest(state, 0)

@@ -27,7 +27,7 @@ func (h *Held) judgeRestoredEnd(s claimState) {
 	h.endJudged = true
 	// Two restores of one backup use the same revisions, so the holder's may be higher than a later one.
 	setSinceRestore := s.resumableFrom != 0 && s.revision >= s.resumableFrom
-	newerInBackup := h.revision != 0 && s.revision > h.revision // a node of an earlier version tells no revision
+	newerInBackup := h.revision != 0 && s.revision > h.revision // a hold that was taken over has no revision until it is renewed
 	if setSinceRestore || newerInBackup {
 		h.unsaved = nil
 	} else if h.end.at != 0 {

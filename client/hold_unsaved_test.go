@@ -12,8 +12,8 @@ func timedState(d time.Duration, revision, resumableFrom uint64) claimState {
 	return claimState{now: now, hold: &Hold{Until: new(now.Add(d))}, revision: revision, resumableFrom: resumableFrom}
 }
 
-// A node of an earlier version tells no revision, which does not make a backup's end the newer one.
-func TestEndFromOldNodeOutlastsRestore(t *testing.T) {
+// An unknown revision does not make a backup's end the newer one.
+func TestEndWithoutRevisionOutlastsRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &Held{c: &Client{renewer: newRenewer()}}
 		h.adopt(timedState(4*time.Hour, 0, 1))

@@ -81,7 +81,7 @@ func (c *Client) changeUserLimit(ctx context.Context, method, user, class string
 }
 
 // UserLimits returns the limits that apply to a user, including defaults, or all user limits if user
-// is empty. A node of an older version responds with CodeNotFound.
+// is empty.
 func (c *Client) UserLimits(ctx context.Context, user string) ([]UserLimit, error) {
 	q := url.Values{}
 	if user != "" {

@@ -146,7 +146,7 @@ func TestSilentWatchReplacesConnections(t *testing.T) {
 	}
 }
 
-// A node that turns a batch away has executed none of its calls. Older nodes also report busy afterwards.
+// A node that turns a batch away has executed none of its calls. But it can also report busy after it has executed them.
 func TestOutcomeOfFailedBatch(t *testing.T) {
 	for code, wantUnknown := range map[Code]bool{wire.CodeAuthUnavailable: false, wire.CodeNotReady: false, wire.CodeBusy: true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,15 +10,14 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
-	"github.com/treenode/treenode/transport/wire"
 )
 
 // reserve is the program under test: it claims two CPUs of a host, and reports what
 // the caller should do if that fails.
 func reserve(ctx context.Context, c *client.Client, host, instance string) string {
-	_, err := c.Claim(ctx, wire.ConsumerClaim{
+	_, err := c.Claim(ctx, client.ConsumerClaim{
 		UUID: instance, Project: "demo", User: "jane",
-		Allocations: []wire.Allocation{{Provider: host, Resources: map[string]int64{"VCPU": 2}}},
+		Allocations: []client.Allocation{{Provider: host, Resources: map[string]int64{"VCPU": 2}}},
 	})
 	switch {
 	case err == nil:
@@ -56,7 +55,7 @@ func Example() {
 	// take another host: capacity_exceeded
 }
 
-var host = wire.PopulateProvider{Name: "host-1", Inventories: map[string]wire.Inventory{"VCPU": {Total: 3}}}
+var host = client.PopulateProvider{Name: "host-1", Inventories: map[string]client.Inventory{"VCPU": {Total: 3}}}
 
 // A fault may last until the client gives up after 30 seconds. With an in-memory store
 // in a synctest bubble, that takes no real time.

@@ -13,6 +13,7 @@ import (
 	"github.com/treenode/treenode/transport/api"
 	"github.com/treenode/treenode/transport/placement"
 	"github.com/treenode/treenode/transport/unmet"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Store is an in-process treenode for tests. It is a one-node cluster unless Join adds
@@ -110,6 +111,12 @@ func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Store) route(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/v1/queue/refusals" {
+		// Without a queue, nothing can withhold a device. This response tells the caller to avoid the device itself;
+		// see client.Refusal.Withheld. After a success, the caller would claim the same device again and again.
+		Refuse(wire.CodeNotFound)(s.native, w, r)
+		return
+	}
 	if api.Serves(r.URL.Path) {
 		s.native.ServeHTTP(w, r)
 		return

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// The logins to other clusters are files of this directory, beside the latest login. Each has the format
-// of that file, so earlier versions still find the latest login and nothing else.
+// The logins to other clusters are files of this directory, beside the latest login. Each has the format of that file.
 const (
 	othersDir = "logins"
 	// maxOthers limits them. Save deletes the oldest.
@@ -35,7 +34,7 @@ func LoadAllFrom(path string) ([]Login, error) {
 		err = nil
 	}
 	for _, path := range otherFilesOf(path) {
-		// An earlier version may have logged in to that cluster again.
+		// The latest login takes precedence over a stored one to the same cluster.
 		if l, readErr := read(path); readErr == nil && !slices.ContainsFunc(all, l.SameCluster) {
 			all = append(all, l)
 		} else {

@@ -5,11 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 )
 
-// Code identifies the kind of a fault. It is empty if there is no fault, or if the sender is too old to
-// have codes.
+// Code identifies the kind of a fault. It is empty if there is no fault.
 type Code string
 
 // Other is a fault that has no code of its own.
@@ -127,3 +127,14 @@ func OfConnection(err error) Code {
 	}
 	return Other
 }
+
+// IsDiskFull reports whether a node runs, but accepts no changes because its disk is full or read-only.
+func (c Code) IsDiskFull() bool { return c == DiskFull || c == DiskReadOnly }
+
+// IsWaiting reports whether a node waits for clearance to vote.
+func (c Code) IsWaiting() bool {
+	return slices.Contains([]Code{Duplicate, AwaitCertificate, AwaitAllVoters, AwaitLeader, AwaitVoters, AwaitRebuild, AwaitRecovery}, c)
+}
+
+// IsEmptyCluster reports whether a node's own cluster is empty, and the node tries to join another.
+func (c Code) IsEmptyCluster() bool { return c == JoinBlocked || c == Dissolved }

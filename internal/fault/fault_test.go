@@ -55,7 +55,7 @@ func TestOfConnection(t *testing.T) {
 	}
 }
 
-// Released programs choose their advice by these phrases, so a node's messages must still contain them.
+// A stored failure is recognized by these phrases, so a node's messages must still contain them.
 func TestNodesKeepReleasedPhrases(t *testing.T) {
 	var source strings.Builder
 	source.WriteString("no space left on device, disk quota exceeded, read-only file system, address already in use, permission denied, " +
@@ -80,13 +80,13 @@ func TestNodesKeepReleasedPhrases(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	phrases := []string{emptyClusterPhrase + "d ", emptyClusterPhrase + "s ", `"` + waitingPhrase + ": "}
+	var phrases []string
 	for _, r := range troublePhrases {
 		phrases = append(phrases, r.phrases...)
 	}
 	for _, phrase := range phrases {
 		if !strings.Contains(source.String(), phrase) {
-			t.Errorf("no message contains %q, which released programs look for", phrase)
+			t.Errorf("no message contains %q, by which stored failures are recognized", phrase)
 		}
 	}
 }

@@ -5,11 +5,8 @@ import (
 	"strings"
 )
 
-// Released versions describe a fault in words alone, and so do the records of earlier failures in a data
-// directory, whose format those versions must still read. This file finds the code of such a text.
-//
-// Released programs look for the same phrases in the messages of newer nodes, so the messages keep them.
-// A new fault needs only a code: add no phrase here.
+// The records of earlier failures in a data directory describe a fault in words alone. This file finds the code
+// of such a text. A new fault needs only a code: add no phrase here.
 
 type phraseRule struct {
 	code    Code
@@ -21,7 +18,7 @@ var troublePhrases = []phraseRule{
 	{DiskReadOnly, []string{"the file system is read-only"}},
 	{WriteReadOnly, []string{"read-only file system"}},
 	{AuditFailed, []string{"audit: "}},
-	{DiskFull, []string{diskFullPhrase}},
+	{DiskFull, []string{"disk full"}},
 	{WriteNoSpace, []string{"no space left on device", "disk quota exceeded"}},
 	{DirectoryLost, []string{"was deleted or unmounted while the node ran"}},
 	{DiskSlow, []string{"is slow: a flush takes"}},
@@ -51,60 +48,19 @@ var troublePhrases = []phraseRule{
 	{TransferHung, []string{"a hand-over of leadership hangs"}},
 	{AddressInUse, []string{"address already in use"}},
 	{PermissionDenied, []string{"permission denied"}},
-	{AwaitRebuild, []string{waitingPhrase}},
+	{AwaitRebuild, []string{"it does not vote yet"}},
 }
-
-var connectionPhrases = []phraseRule{
-	{CertificateRejected, []string{"certificate", "x509"}},
-	{ConnectionRefused, []string{"refused"}},
-	{Unreachable, []string{"dial tcp", "timeout", "deadline exceeded"}},
-}
-
-const (
-	diskFullPhrase     = "disk full"
-	waitingPhrase      = "it does not vote yet"
-	emptyClusterPhrase = "its own cluster ha" // "has" or "had"
-)
 
 // Parse returns the code of a node's fault: code itself, or if that is empty, the code that message stands
 // for. It returns "" if both are empty.
-func Parse(code, message string) Code { return parse(troublePhrases, code, message) }
-
-// ParseConnection is like Parse for the reason why a member does not respond.
-func ParseConnection(code, message string) Code { return parse(connectionPhrases, code, message) }
-
-func parse(rules []phraseRule, code, message string) Code {
+func Parse(code, message string) Code {
 	if code != "" || message == "" {
 		return Code(code)
 	}
-	for _, r := range rules {
+	for _, r := range troublePhrases {
 		if slices.ContainsFunc(r.phrases, func(phrase string) bool { return strings.Contains(message, phrase) }) {
 			return r.code
 		}
 	}
 	return Other
-}
-
-// IsDiskFull reports whether a node runs, but accepts no changes because its disk is full or read-only.
-func IsDiskFull(code, message string) bool {
-	if code == "" {
-		return strings.HasPrefix(message, diskFullPhrase)
-	}
-	return Code(code) == DiskFull || Code(code) == DiskReadOnly
-}
-
-// IsWaiting reports whether a node waits for clearance to vote.
-func IsWaiting(code, message string) bool {
-	if code == "" {
-		return strings.Contains(message, waitingPhrase)
-	}
-	return slices.Contains([]Code{Duplicate, AwaitCertificate, AwaitAllVoters, AwaitLeader, AwaitVoters, AwaitRebuild, AwaitRecovery}, Code(code))
-}
-
-// IsEmptyCluster reports whether a node's own cluster is empty, and the node tries to join another.
-func IsEmptyCluster(code, message string) bool {
-	if code == "" {
-		return strings.Contains(message, emptyClusterPhrase)
-	}
-	return Code(code) == JoinBlocked || Code(code) == Dissolved
 }

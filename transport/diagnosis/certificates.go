@@ -63,7 +63,7 @@ func renewalAdvice(m wire.Member) string {
 // hasCertificateError reports whether a member is unreachable because of a
 // certificate, either its own or that of the querying node.
 func hasCertificateError(m wire.Member) bool {
-	return !m.Healthy && fault.ParseConnection(m.ErrorCode, m.Error) == fault.CertificateRejected
+	return !m.Healthy && fault.Code(m.ErrorCode) == fault.CertificateRejected
 }
 
 // inviteAdvice explains how to give a node of a cluster that "treenode init" has made all that it needs.

@@ -98,7 +98,7 @@ func checkQuorum(members []wire.Member, f *Findings) {
 		switch {
 		case !m.Healthy:
 			missing = append(missing, m.ID)
-		case fault.IsWaiting(m.TroubleCode, m.Trouble):
+		case fault.Code(m.TroubleCode).IsWaiting():
 			missing, waiting = append(missing, m.ID), waiting+1
 		default:
 			healthy++
@@ -153,7 +153,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 	}
 	if !m.Healthy {
 		start := "start the node on its machine (with systemd: `systemctl start treenode`)"
-		if fault.ParseConnection(m.ErrorCode, m.Error) != fault.ConnectionRefused { // the process may be hung and not stopped
+		if fault.Code(m.ErrorCode) != fault.ConnectionRefused { // the process may be hung and not stopped
 			start = "if its machine is up, restart the node there (with systemd: `systemctl restart treenode`)"
 		}
 		found := "no answer from " + m.Peer + ": " + m.Error
@@ -182,7 +182,7 @@ func Member(m wire.Member, commit uint64, f *Findings) {
 // IsConnectionFailure reports whether a member is unreachable because no connection to its peer port
 // came about, as opposed to a certificate or an identity that was rejected.
 func IsConnectionFailure(m wire.Member) bool {
-	code := fault.ParseConnection(m.ErrorCode, m.Error)
+	code := fault.Code(m.ErrorCode)
 	return !m.Healthy && (code == fault.ConnectionRefused || code == fault.Unreachable)
 }
 

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,23 +11,12 @@ import (
 )
 
 func TestWatchAsksForCompression(t *testing.T) {
-	olderNode := func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		if !r.URL.Query().Has("compress") {
-			store.ServeHTTP(w, r)
-			return
-		}
-		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "invalid", "field": "compress", "message": "unknown"}}`)
-	}
 	for _, c := range []struct {
 		name    string
-		node    fault
 		options []client.Option
-		want    []bool // whether each request asks for compression
 	}{
-		{"current node", nil, nil, []bool{true}},
-		{"older node", olderNode, nil, []bool{true, false}},
-		{"a transport that decompresses", nil, []client.Option{client.WithHTTPClient(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}})}, []bool{true}},
+		{"the default transport", nil},
+		{"a transport that decompresses", []client.Option{client.WithHTTPClient(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}})}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster, conn := start(t, 1, c.options...)
@@ -37,7 +25,6 @@ func TestWatchAsksForCompression(t *testing.T) {
 				names = append(names, fmt.Sprint("host-", i))
 				must(conn.CreateProvider(t.Context(), root(names[i])))(t)
 			}
-			cluster.nodes[0].failAlways(c.node)
 			cluster.nodes[0].requests()
 			if got, _ := watched(t, conn, client.WatchOptions{After: "0"}, names[len(names)-1]); !slices.Equal(got, names) {
 				t.Errorf("got %v, want %v", got, names)
@@ -47,8 +34,8 @@ func TestWatchAsksForCompression(t *testing.T) {
 				asked = append(asked, strings.Contains(r.query, "compress=gzip"))
 			}
 			// On a busy machine the watch may time out and connect again.
-			if asked = slices.Compact(asked); !slices.Equal(asked[:min(len(asked), 2)], c.want) {
-				t.Errorf("requests asked for compression: %v, want %v", asked, c.want)
+			if asked = slices.Compact(asked); !slices.Equal(asked, []bool{true}) {
+				t.Errorf("requests asked for compression: %v, want all", asked)
 			}
 		})
 	}

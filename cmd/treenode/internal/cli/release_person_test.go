@@ -51,12 +51,12 @@ func TestReleaseMineEndsWhatStatusLists(t *testing.T) {
 	}
 }
 
-func TestReleaseAllWithOldNode(t *testing.T) {
+func TestReleaseAllWithoutTheRightToListProcesses(t *testing.T) {
 	n := furnished(t)
 	leaseFor(t, n, 0)
 	n.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/unclaimed" {
-			clienttest.Refuse(wire.CodeNotFound)(store, w, r)
+			clienttest.Refuse(wire.CodeForbidden)(store, w, r)
 		} else {
 			store.ServeHTTP(w, r)
 		}

@@ -61,7 +61,7 @@ func (n *queueNode) Live(_ context.Context, req cluster.LiveRequest) (cluster.Li
 	queue := []cluster.QueueItem{{ID: "a1", User: "ida", Name: "twin"}, {ID: "a2", Name: "twin"}, {ID: "a3", Name: "only"}}
 	if req.CancelAll != nil {
 		n.canceledAll.Store(true)
-		return cluster.LiveResponse{}, nil // as an older leader does
+		return cluster.LiveResponse{}, nil
 	}
 	if req.Cancel != nil {
 		n.canceled.Add(1)

@@ -63,7 +63,7 @@ func (in *Installation) Check(ctx context.Context) error {
 			options = withInitialOption(options, setting{"queue_order", inv.Node.QueueOrder})
 		}
 		if old := in.previous; old == nil || old.Node == nil {
-			options = in.withBackupOption(options)
+			options = withInitialOption(options, in.backupOption())
 		}
 		if in.CheckOptions != nil {
 			if err := in.CheckOptions(in.nodeOptions(), options); err != nil {
@@ -82,18 +82,6 @@ func (in *Installation) Check(ctx context.Context) error {
 	}
 	in.agentFiles = slices.Concat(files, []file{{path: in.agentOptions(), content: options}})
 	return in.checkCluster(ctx)
-}
-
-// withBackupOption turns automatic backups on, unless the node will run another program than this one. That
-// may be an older version, which rejects the option.
-func (in *Installation) withBackupOption(options []byte) []byte {
-	backups := in.backupOption()
-	if in.dir == "" && defersToPackage() {
-		in.Report("Automatic backups stay off, because the package may be too old for them. Once it is upgraded, add this line to %s:\n  %s: %s",
-			in.nodeOptions(), backups.key, backups.value)
-		return options
-	}
-	return withInitialOption(options, backups)
 }
 
 // checkPrevious compares the invitation with the one that is installed.

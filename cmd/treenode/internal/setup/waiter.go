@@ -38,7 +38,7 @@ func (d *deployment) installWaiter(ctx context.Context, keepEdits bool) error {
 	if !exists(unit) {
 		unit = waiterService.packageUnit()
 	}
-	if _, err := d.changes.remove(link); err != nil || !exists(unit) { // an older package has no waiter
+	if _, err := d.changes.remove(link); err != nil {
 		return err
 	}
 	if err := os.Symlink(unit, link); err != nil {

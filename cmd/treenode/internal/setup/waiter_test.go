@@ -21,7 +21,6 @@ func TestInstallWaiter(t *testing.T) {
 		{name: "plain program", program: localProgram, wantOwnUnit: true, wantToBeEnabled: true},
 		{name: "repeated", program: localProgram, earlier: localProgram, wantOwnUnit: true, wantToBeEnabled: true},
 		{name: "package", program: packageProgram, hasPackage: true, packageHasUnit: true, wantToBeEnabled: true},
-		{name: "older package", program: packageProgram, hasPackage: true},
 		{name: "switch to the package", program: packageProgram, earlier: localProgram, hasPackage: true, packageHasUnit: true, wantToBeEnabled: true},
 		{name: "switch from the package", program: localProgram, hasPackage: true, packageHasUnit: true, wantOwnUnit: true, wantToBeEnabled: true},
 	} {

@@ -18,7 +18,7 @@ import (
 // error. If all references are IDs or names of waiting claims, it cancels those claims.
 func cancelWaiting(ctx context.Context, s *session.Session, refs []string, notFound error) error {
 	queue, err := s.Queue(ctx, client.OwnerFilter{})
-	if err != nil { // the node is too old, or the caller may not see the queue
+	if err != nil { // the caller may not see the queue
 		return notFound
 	}
 	var claims []wire.QueuedClaim

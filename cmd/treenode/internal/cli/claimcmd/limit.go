@@ -2,7 +2,6 @@ package claimcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -206,9 +205,6 @@ func changeLimits(ctx context.Context, s *session.Session, ops []wire.Op) error 
 	default:
 		result, err = s.SetLimit(ctx, project.Project, project.ResourceClass, *project.Limit)
 	}
-	if ops[0].SetUserLimit != nil {
-		err = explainOldNode(err)
-	}
 	if err := s.ShowResult(result, err); err != nil {
 		return err
 	}
@@ -250,19 +246,6 @@ func noteKeptEnds(ctx context.Context, s *session.Session, user string) {
 	fmt.Fprintf(s.Cmd.ErrOrStderr(), "note: this does not move the end of %s. The first, %s, will still be stopped %s. To move its end:\n  %s\n",
 		phrase.Count(jobs, "running job"), treeview.Printable(first.Details.Label(first.Consumer, first.Name, first.User)),
 		render.EndText(&wire.Consumer{Until: first.Until}, s.Now()), s.WithConnection("treenode claim extend "+first.Consumer+" --for DURATION"))
-}
-
-// explainOldNode rewords the error of a node that has no routes for user limits, or no idle limit.
-func explainOldNode(err error) error {
-	switch e, ok := errors.AsType[*client.Error](err); {
-	case !ok:
-	case e.Code == wire.CodeNotFound:
-		e.Message = "this node's version does not support user limits; upgrade all members of the cluster first"
-	case e.Code == wire.CodeClassNotFound && e.Value == wire.IdleClass:
-		e.Message = "this node's version does not support the idle limit; upgrade all members of the cluster first"
-		e.Value = "" // or the advice would be to create such a class
-	}
-	return err
 }
 
 // auditSample is how many audit records a warning is based on.

@@ -35,7 +35,7 @@ func limitList() *cobra.Command {
 			}
 			limits, err := s.UserLimits(ctx, s.Terms.Resolve(ctx, "user", []string{user})[0])
 			if err != nil {
-				return explainOldNode(err)
+				return err
 			}
 			return s.Show(limits, func(out io.Writer) error { return printUserLimits(out, limits) })
 		}),

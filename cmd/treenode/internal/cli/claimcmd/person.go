@@ -100,7 +100,7 @@ func (p person) claims(ctx context.Context, s *session.Session) (all personClaim
 		}
 	}
 	unclaimed, err := s.ListUnclaimed(ctx, "")
-	if err != nil && !isUnavailable(err) {
+	if err != nil && !errors.Is(err, client.ErrForbidden) {
 		return all, err
 	}
 	for _, u := range unclaimed {
@@ -121,7 +121,7 @@ func (p person) claims(ctx context.Context, s *session.Session) (all personClaim
 // listed returns the holders that "treenode status" lists for the person, if the caller may see it.
 func (p person) listed(ctx context.Context, s *session.Session) (all []wire.StatusHolder, _ error) {
 	status, err := s.Status(ctx, client.StatusFilter{OwnerFilter: p.filter, Limit: wire.MaxStatusHosts})
-	if err != nil && !isUnavailable(err) {
+	if err != nil && !errors.Is(err, client.ErrForbidden) {
 		return nil, err
 	}
 	for _, host := range status.Hosts {
@@ -144,14 +144,4 @@ func (p person) listed(ctx context.Context, s *session.Session) (all []wire.Stat
 	}
 	// It also lists the claims of others on whose GPUs the person has a process.
 	return slices.DeleteFunc(all, func(h wire.StatusHolder) bool { return h.User != p.user && h.User != p.login }), nil
-}
-
-// isUnavailable reports whether a read has failed because the node is too old for it, or the caller
-// may not see its result.
-func isUnavailable(err error) bool {
-	e, ok := errors.AsType[*client.Error](err)
-	if !ok {
-		return false
-	}
-	return e.Reason == wire.ReasonUnknownRoute || e.Code == wire.CodeNotFound || e.Code == wire.CodeForbidden
 }

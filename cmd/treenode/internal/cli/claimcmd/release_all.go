@@ -134,7 +134,7 @@ func releaseAll(ctx context.Context, s *session.Session, f personFlags) error {
 // addKept completes r.Kept, which so far has only the claims that "treenode status" lists.
 func (r *releasedAll) addKept(ctx context.Context, s *session.Session, who person) error {
 	for c, err := range s.ConsumersOf(ctx, client.ConsumerFilter{User: who.user}) {
-		if isUnavailable(err) {
+		if errors.Is(err, client.ErrForbidden) {
 			break
 		}
 		if err != nil {
@@ -190,13 +190,12 @@ func (r *releasedAll) cancelWaiting(ctx context.Context, s *session.Session, who
 }
 
 // cancelAbsent cancels the waiting claims that the queue does not list, because their clients are not connected.
-// A leader of an earlier version cannot do that.
 func (r *releasedAll) cancelAbsent(ctx context.Context, s *session.Session, who person) error {
 	returned, err := s.Client.CancelAllWaiting(ctx, who.filter)
 	for i := range returned {
 		r.Canceled = append(r.Canceled, returned[i].ID)
 	}
-	if isUnavailable(err) {
+	if errors.Is(err, client.ErrForbidden) {
 		return nil
 	}
 	return err
@@ -221,7 +220,7 @@ func (r *releasedAll) cancelRecords(ctx context.Context, s *session.Session, who
 			r.Canceled = append(r.Canceled, id)
 		}
 	}
-	if isUnavailable(err) {
+	if errors.Is(err, client.ErrForbidden) {
 		return nil
 	}
 	return err

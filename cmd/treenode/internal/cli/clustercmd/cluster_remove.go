@@ -59,7 +59,7 @@ func toleranceWithout(members []wire.Member, id string) string {
 		if m.Role == "voter" {
 			voters++
 		}
-		if m.Role == "voter" && m.Healthy && m.Unready == "" && !fault.IsWaiting(m.TroubleCode, m.Trouble) {
+		if m.Role == "voter" && m.Healthy && m.Unready == "" && !fault.Code(m.TroubleCode).IsWaiting() {
 			available++
 		} else {
 			away = append(away, m.ID)

@@ -147,8 +147,8 @@ func checkEndpoints(all []endpointStatus, c wire.Cluster, fromLogin bool, f *fin
 		case e.status.State == "down": // only the node itself knows why
 			reportDown(e.status, f)
 		case !e.isMember() && (e.status.Trouble != "" || !slices.ContainsFunc(c.Members, func(m wire.Member) bool { return m.ID == e.status.NodeID })):
-			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, API: e.url, Trouble: cmp.Or(e.status.Trouble, notJoined), TroubleCode: e.status.TroubleCode, Invited: e.status.Invited}, f)
-		case e.status.ClusterID != c.ClusterID && fault.IsEmptyCluster(e.status.TroubleCode, e.status.Trouble):
+			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, API: e.url, Trouble: e.status.Trouble, TroubleCode: e.status.TroubleCode, Invited: e.status.Invited}, f)
+		case e.status.ClusterID != c.ClusterID && fault.Code(e.status.TroubleCode).IsEmptyCluster():
 			diagnosis.TroubleOf(wire.Member{ID: e.status.NodeID, Trouble: e.status.Trouble, TroubleCode: e.status.TroubleCode}, f)
 		case e.status.ClusterID != c.ClusterID:
 			f.Bad(verdictFail, "endpoint", e.url, "it belongs to another cluster, "+e.status.ClusterID+"; the two clusters do not share claims",
@@ -176,9 +176,6 @@ func silentEndpointAdvice(endpoint string, members []wire.Member, fromLogin bool
 	}
 	return "no member has this address. Update your login: `treenode login --set-endpoints " + phrase.ShellQuote(strings.Join(current, ",")) + "`"
 }
-
-// notJoined is the fallback reason for an older node, which reports none.
-const notJoined = "it belongs to no cluster yet"
 
 // reportDown adds a finding with the reason that a down node gives.
 func reportDown(status wire.Cluster, f *findings) {

@@ -15,7 +15,6 @@ func TestNodeThatIsDownGetsItsRemedy(t *testing.T) {
 	c := &Conn{Cmd: AddFlags(new(cobra.Command))}
 	for ready, want := range map[wire.Ready]string{
 		{Reason: "the node is down", TroubleCode: string(fault.WriteNoSpace)}: "free some space",
-		{Reason: "the node is down: no space left on device"}:                 "free some space", // an older node
 		{Reason: "no leader is known", Code: wire.CodeNoLeader}:               "",
 	} {
 		got := c.hint(ProbeResult{{endpoint: "https://a:1", ready: ready, err: errors.New(ready.Reason)}})

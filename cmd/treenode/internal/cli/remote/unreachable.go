@@ -137,8 +137,7 @@ func (c *Conn) CheckTrust(ctx context.Context) error {
 // That needs no token, which a node without its data could not verify.
 func (c *Conn) Faults(l ProbeResult) (all diagnosis.Findings) {
 	for _, n := range l {
-		isFault := n.ready.TroubleCode != "" || fault.Parse("", n.ready.Reason) != fault.Other
-		if n.err == nil || n.ready.Reason == "" || !isFault {
+		if n.err == nil || n.ready.Reason == "" || n.ready.TroubleCode == "" {
 			continue
 		}
 		// The response does not have the node's name.
@@ -211,7 +210,7 @@ func (c *Conn) Outage(ctx context.Context) string {
 		}
 		return strings.TrimSuffix(cause+". "+strings.ReplaceAll(c.hint(l), "\n", " "), ". ")
 	}
-	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.IsDiskFull(n.ready.TroubleCode, n.ready.Reason) }) {
+	if l.all(func(n nodeProbe) bool { return n.err != nil || fault.Code(n.ready.TroubleCode).IsDiskFull() }) {
 		return "it accepts no changes, because its disk is full or read-only. An administrator can run \"treenode doctor\" for advice."
 	}
 	return ""

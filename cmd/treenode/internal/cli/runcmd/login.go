@@ -39,8 +39,8 @@ func withMachineLogin(ctx context.Context, o *claimFlags, waitGiven bool) (conte
 			return ctx, nil
 		case !errors.Is(err, fs.ErrNotExist):
 			return ctx, err
-		case hasAgent(o.dir) || !setup.AgentInstalled() || time.Since(start) >= limit:
-			return ctx, nil // an earlier agent names no cluster
+		case !setup.AgentInstalled() || time.Since(start) >= limit:
+			return ctx, nil
 		}
 		select {
 		case <-ctx.Done():

@@ -55,7 +55,7 @@ func machinesWithCapacity(ctx context.Context, s *session.Session, q wire.Questi
 			return nil
 		}
 		status, err := s.Status(ctx, client.StatusFilter{Hosts: names})
-		if err != nil && !client.IsRejected(err) { // a caller who may not read it, or an old node, still gets the hint
+		if err != nil && !client.IsRejected(err) { // a caller who may not read it still gets the hint
 			return nil
 		}
 		avoided := len(q.Avoid)

@@ -149,11 +149,6 @@ func connectTo(ctx context.Context, m dispatch.Machine) (*loginPeer, error) {
 // then start on m.
 func (v *visitor) prepare(ctx context.Context, m dispatch.Machine) error {
 	peer, err := connectTo(ctx, m)
-	if e, ok := errors.AsType[*dispatch.CallError](err); ok && e.LoggedIn { // a machine with an earlier release may be ready anyway
-		if missing, _ := dispatch.Verify(ctx, v.client, v.self, m); missing == "" {
-			return nil
-		}
-	}
 	if err != nil {
 		return err
 	}

@@ -85,8 +85,8 @@
 //
 // A missing device gets a cordon with the reason "missing from the machine", which
 // the agent lifts when the device returns. The agent never replaces or lifts an
-// operator's cordon. It cannot cordon if its token lacks the right, the cluster is
-// too old, or Nova manages the host. It then reserves the entire device, records
+// operator's cordon. It cannot cordon if its token lacks the right, or
+// Nova manages the host. It then reserves the entire device, records
 // its own share of the reservation, and releases that share later.
 //
 // A missing NUMA node is fully reserved, because its CPUs and memory now belong to
@@ -117,7 +117,7 @@
 // instances or partitions are not published, and a card that is whole again is
 // cordoned.
 //
-// # Agents of older releases
+// # Hosts that older agents have stored
 //
 // Older agents fully reserved missing hardware that was in use, and overwrote
 // operators' reservations. So the first publication after an upgrade attributes a
@@ -142,7 +142,7 @@
 //     (wire.BodyBytesMax), however many devices it has.
 //
 // A job that has lost its lease is reported as gone if, during a pass, its GPU belongs to an unmarked claim of the same
-// user that names no process. Only a waiter's brief trial, and the offer of an earlier release's waiter, are such claims.
+// user that names no process. Only a waiter's brief trial is such a claim.
 //
 // A faulty or hostile agent can list another machine's identifiers before that machine is first published, which then looks
 // like a clone. The remedy is to revoke that agent's token and run "treenode device remove", or to start the new agent with

@@ -157,8 +157,8 @@ func findByUUID(ctx context.Context, c *client.Client, id string) (wire.Provider
 // findByIdentifier returns the first provider that lists a hardware identifier and is accepted, or zero.
 func findByIdentifier(ctx context.Context, c *client.Client, id string, accept func(wire.Provider) bool) (wire.Provider, error) {
 	for p, err := range c.Providers(ctx, client.ProviderFilter{ResourceClass: hardware.ClassID, Device: id}) {
-		if code := client.CodeOf(err); code == wire.CodeClassNotFound || code == wire.CodeInvalid {
-			break // no host lists identifiers, or the server is too old to search by them
+		if client.CodeOf(err) == wire.CodeClassNotFound {
+			break // no host lists identifiers
 		}
 		if err != nil || accept(p) {
 			return p, err

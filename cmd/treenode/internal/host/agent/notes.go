@@ -18,8 +18,7 @@ const (
 	// settings. Older agents overwrote `reserved`.
 	noteAgentVersion = "agent"
 	agentVersionNote = noteAgentVersion + ":2"
-	// gpuTraitsNote lists, as metadata, the GPU traits that the agent wrote. It has a
-	// kind that older agents know, so they do not take it for a hardware identifier.
+	// gpuTraitsNote lists, as metadata, the GPU traits that the agent wrote.
 	gpuTraitsNote = noteAgentVersion + ":gpu_traits"
 	// movedNote is on a provider whose parent is no longer the one that it has in the machine; see
 	// postponeMoves.

@@ -31,7 +31,6 @@ type Image struct {
 	// NoPull is set for --pull=never.
 	NoPull bool `json:"NoPull,omitempty"`
 	// Submitted is the submitting machine's version. A machine with an older one is unusable, unless AllowsOlder is set.
-	// Earlier releases ignore both fields, and Sources.
 	Submitted   Version `json:"Submitted,omitzero"`
 	AllowsOlder bool    `json:"AllowsOlder,omitempty"`
 	// Sources are the paths that the container mounts.

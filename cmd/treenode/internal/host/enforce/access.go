@@ -25,7 +25,7 @@ type access struct {
 	Renumbered bool
 }
 
-// probeAccess asks the kernel which GPUs the filter of this process allows, so it works with any version of the guard. It
+// probeAccess asks the kernel which GPUs the filter of this process allows. It
 // opens no GPU, because that could take seconds.
 func probeAccess() (a access) {
 	files, _ := filepath.Glob("/dev/nvidia[0-9]*") // the pattern is valid

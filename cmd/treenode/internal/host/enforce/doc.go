@@ -11,7 +11,7 @@
 //
 // The supervisor looks for processes that have left the scope up to ten times a second, and has them moved back. A
 // process that opens a GPU and ends between two scans is not noticed. Nor can the supervisor see the open files of a
-// process with another user ID. An agent or a guard of an earlier release moves nothing back: the user is then warned.
+// process with another user ID. If a process cannot be moved back, the user is warned.
 //
 // A job with a memory limit may be reported as out of memory if it ends before the supervisor has seen its cgroup, while
 // another job of the same user reaches its limit.

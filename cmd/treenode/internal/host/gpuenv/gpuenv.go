@@ -96,17 +96,6 @@ func FromClaim(claimed []devicelock.Claimed) ([]GPU, error) {
 	return gpus, nil
 }
 
-// RejectCombinedMIG marks MIG instances as unusable if there are several GPUs. Only a cluster
-// with older members chooses such a combination.
-func RejectCombinedMIG(gpus []GPU) {
-	for i := range gpus {
-		if g := &gpus[i]; len(gpus) > 1 && g.facts.Part == gpu.MIG {
-			g.facts.Unusable = "a MIG instance can't be combined with other GPUs"
-			g.Unusable, g.UsableByOthers = g.facts.Unusable, true
-		}
-	}
-}
-
 func gaudiModule(c devicelock.Claimed) string {
 	const class = "PCI_DEVICE"
 	if c.Amounts[class] == 0 || len(c.Resources[class]) != 1 {

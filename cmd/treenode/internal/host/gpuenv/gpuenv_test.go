@@ -84,19 +84,6 @@ func TestEnvironWithoutDriver(t *testing.T) {
 	}
 }
 
-func TestRejectCombinedMIG(t *testing.T) {
-	gpus, err := FromClaim([]devicelock.Claimed{claimed("gpu:MIG-a", "0:0", gpu.TraitMIG), claimed("gpu:GPU-b", "1")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if RejectCombinedMIG(gpus[:1]); gpus[0].Problem() != "" {
-		t.Errorf("alone: %s", gpus[0].Problem())
-	}
-	if RejectCombinedMIG(gpus); gpus[0].Problem() == "" || gpus[1].Problem() != "" {
-		t.Errorf("together: %+v", gpus)
-	}
-}
-
 func TestCheckNVIDIA(t *testing.T) {
 	fake := nvsmitest.New(t)
 	d := &Driver{Root: hardware.Root(t.TempDir()), SMI: nvsmi.Runner{Program: fake.Program}}

@@ -15,7 +15,7 @@ import (
 // This file finds the machines that see a job's files, but do not let its user read or write them.
 
 // access describes the permissions that a job needs. Its methods run on the machine that is checked. They return "" for a nil
-// receiver, which a request from an earlier release has.
+// receiver, which the request for a delivery has.
 type access struct {
 	// UserID is the user's numeric ID on the submitting machine.
 	UserID int `json:"UserID"`

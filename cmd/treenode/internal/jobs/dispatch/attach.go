@@ -10,7 +10,7 @@ import (
 
 // This file has the messages of an attached job. caller.go and relay.go have its two sides.
 
-// The first argument of "treenode submit --accept" for an attached job. Earlier releases ignore it.
+// The first argument of "treenode submit --accept" for an attached job.
 const (
 	// AttachedArg is passed to another machine. The user then need not linger there; see Linger.
 	AttachedArg = "attached"

@@ -20,8 +20,6 @@ var callOptions = []string{"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval
 // A CallError says why a Peer has not responded, and what to do about it.
 type CallError struct {
 	Text string
-	// LoggedIn is set if ssh has worked, but the command has not.
-	LoggedIn bool
 }
 
 // Error implements error.
@@ -83,7 +81,7 @@ func (p *Peer[Request, Response]) Call(req Request) (resp Response, _ error) {
 	if code >= 0 && code != sshFailed {
 		text := fmt.Sprintf("treenode is missing there, is too old, or cannot start (%s). Check \"ssh %s treenode version\", and install or upgrade it",
 			cmp.Or(lastLine(stderr), "no message"), p.host)
-		return resp, &CallError{Text: text, LoggedIn: true}
+		return resp, &CallError{Text: text}
 	}
 	if p.prompts {
 		return resp, &CallError{Text: sshFailure(p.host, stderr).Text}

@@ -63,8 +63,8 @@
 // to 15 minutes.
 //
 // A waiter keeps at most eight connections to a machine, and logs in again if one does not respond within two seconds.
-// No job uses a login from before its submission. A job has its own login if it is attached, or if its machine has an
-// earlier release, or has systemd and does not let the user linger.
+// No job uses a login from before its submission. A job has its own login if it is attached, or if its machine has
+// systemd and does not let the user linger.
 //
 // A connection stays open for a minute after a start, or after a check of files for --copy, and is reused for at most five
 // minutes. A running job does not depend on it.

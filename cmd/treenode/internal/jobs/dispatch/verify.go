@@ -27,7 +27,7 @@ func AllMachines(ctx context.Context, c *client.Client) ([]Machine, error) {
 func Verify(ctx context.Context, c *client.Client, self Identity, m Machine) (missing string, lacksKey bool) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	f := &Fleet{Hosts: NewHosts(""), Client: c, Self: self, Recorded: true, Job: &order.Job{Env: Convert[[]byte](Portable(os.Environ()))}}
+	f := &Fleet{Hosts: NewHosts(""), Client: c, Self: self, Job: &order.Job{Env: Convert[[]byte](Portable(os.Environ()))}}
 	conn, _, p := f.reach(ctx, &machine{Machine: m})
 	if p != nil {
 		return p.Text, p.lacksKey

@@ -175,7 +175,6 @@ func (t taggingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // changeAccount plays an event for a person, and prefers one who has a job or a claim.
 func (a *action) changeAccount(play func(*action, *person)) {
-	a.awaitUpgrade()
 	candidates := slices.Clone(a.people)
 	for _, j := range filter(a.jobs, (*labJob).alive) {
 		candidates = append(candidates, j.user, j.user)
@@ -397,10 +396,9 @@ func (a *action) remove(p *person, release bool) {
 	mark := func() (existing []*request) {
 		for _, j := range filter(a.jobs, func(j *labJob) bool { return j.user == p && j.alive() }) {
 			j.canceled = j.canceled || !j.running()
-			// A lease that ran out before level 9 has left nothing to release.
 			latest := a.journal.latest()
 			stored := latest.claims[j.consumer] != nil || latest.expired[j.consumer] != nil
-			leftNothing := !stored && (j.wasOverdue || j.lost || a.beforeUpgrade(later(j.granted, j.confirmed)))
+			leftNothing := !stored && (j.wasOverdue || j.lost)
 			if !leftNothing && j.running() && j.claim == nil && !j.restored() && !j.released {
 				existing = append(existing, &j.request)
 			}
@@ -488,7 +486,6 @@ func (a *action) repeatAs(p *person, r *sentRequest) {
 }
 
 func repeatAsAnother(a *action) {
-	a.awaitUpgrade()
 	p := pick(a.Rand, a.people)
 	other := pickIf(a.Rand, append([]*person{a.admin}, a.people...), func(o *person) bool { return o != p })
 	a.happens("%s, by %s", p.name, other.name)

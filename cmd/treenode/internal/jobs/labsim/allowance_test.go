@@ -199,11 +199,6 @@ func (l *lab) findLeader() {
 	}
 }
 
-// leaderStartedAfter reports whether the leader's server has started after t.
-func (l *lab) leaderStartedAfter(t time.Time) bool {
-	return l.leadership.node != nil && l.leadership.node.started.After(t)
-}
-
 // checkClock checks that the cluster's time jumps only after most clocks were wrong. A new leader has the time
 // from a message of the old one, which can have been late by as much as atOnce.
 func (l *lab) checkClock(offset time.Duration) {

@@ -127,7 +127,7 @@ func (c *timedClaim) checkNamedRejection(err error) {
 	l, since := c.lab, c.submitted.Add(-clockError)
 	// The claim has no place in the queue, so a better score does not let it pass a waiting claim.
 	queued := slices.Concat(l.mayBeAhead(&c.request, nil, l.journal.latest()), filter(l.allRequests(), (*request).waiting))
-	reserved := !c.bypasses(l.journal.latest().facts) && slices.ContainsFunc(queued, c.competes)
+	reserved := !c.bypasses() && slices.ContainsFunc(queued, c.competes)
 	explained := slices.ContainsFunc(l.journal.since(since), func(e *entry) bool {
 		o := queueState{e.facts, l, e.logTime}
 		return o.exceeds(&c.request, anyQuota) || slices.ContainsFunc(c.named, func(d *device) bool {
@@ -200,8 +200,6 @@ func repeatRequest(a *action) {
 	c.ends = filter(c.ends, func(e *endRequest) bool { return e != end })
 	switch {
 	case isRefusal(err) && c.user.barred.since(sent):
-	// Before level 9, a request includes its user's project and role.
-	case client.CodeOf(err) == wire.CodeRequestIDReused && c.submitted.Before(a.upgradedAt) && len(c.user.accounts) > 1:
 	case client.IsRejected(err), err == nil && chosen.Consumer != c.consumer:
 		a.fail(durable, "the repeated request for %s got %+v, %v; want consumer %s", c.name, chosen, err, c.consumer)
 	}
@@ -279,9 +277,7 @@ func (l *lab) release(by *person, r *request, consumer string) {
 		return err
 	})
 	l.logf("release: %v", err)
-	// Before level 9, a claim whose lease has run out leaves no record that could be released.
-	existed := l.journal.anySince(sent, func(b *facts) bool { return b.claims[consumer] != nil || b.upgraded })
-	if err == nil && existed && (r.job == nil || r.job.consumer == consumer) {
+	if err == nil && (r.job == nil || r.job.consumer == consumer) {
 		r.releasedAt = sent
 	}
 	if err == nil && r.job != nil {

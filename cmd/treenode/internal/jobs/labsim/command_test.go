@@ -52,11 +52,8 @@ func (l *lab) jobWithID(id string) *labJob {
 
 // prefersSubmit reports whether a job is submitted instead of run.
 func (l *lab) prefersSubmit(j *labJob) bool {
-	return j.claim == nil && j.outer == nil && l.canSubmit() && j.user.maySubmit() && l.submissions.Float64() < l.submitFraction
+	return j.claim == nil && j.outer == nil && j.user.maySubmit() && l.submissions.Float64() < l.submitFraction
 }
-
-// canSubmit reports whether the cluster has format level 10, from which it can hand a claim over.
-func (l *lab) canSubmit() bool { return l.journal.latest().chargesJobs() }
 
 // maySubmit reports whether the person may list the machines, which members of a project may not.
 func (p *person) maySubmit() bool { return p.account().role != roleMember }
@@ -70,7 +67,7 @@ func (l *lab) submitter(p *person) *person {
 // The job's successive waiters die at the given steps, or at random steps if none are given.
 func (a *action) submit(j *labJob, anywhere bool, deathSteps ...waiterStep) {
 	from := pickIf(a.submissions, append([]*machine{j.machine}, a.machines...), func(m *machine) bool { return m.on })
-	if from == nil || !a.canSubmit() {
+	if from == nil {
 		return
 	}
 	j.user = a.submitter(j.user)

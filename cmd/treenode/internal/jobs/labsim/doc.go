@@ -112,7 +112,7 @@
 //
 // # Kinds of histories
 //
-//   - TestLab mixes all events, including long outages and upgrades from the format levels 8 to 10 with jobs in flight.
+//   - TestLab mixes all events, including long outages and rolling restarts with jobs in flight.
 //     It fails if a check is skipped in more than half of the histories to which it applies, unless chance can explain
 //     that.
 //   - TestWaiter plays sweeps, retries, dismissals, restores and failed submissions. In TestSubmitted, most jobs are

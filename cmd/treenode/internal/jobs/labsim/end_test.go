@@ -65,8 +65,7 @@ func (s *sample) holderShownFor(j *labJob) *wire.StatusHolder {
 func (l *lab) compareShownEnd(j *labJob) {
 	o := &l.observer
 	h := o.holderShownFor(j)
-	mayNotReport := j.barredSince(time.Now()) || (j.claim != nil && j.user.mayLackRightTo(j.claim))
-	if h == nil || j.lost || mayNotReport {
+	if h == nil || j.lost || j.barredSince(time.Now()) {
 		return
 	}
 	lag := allowance{later(j.connectedSince(), j.user.barred.last()), reportLag + atOnce}

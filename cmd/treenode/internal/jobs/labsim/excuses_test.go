@@ -45,7 +45,6 @@ var (
 	excuseTiedScores    = newExcuse("two scores that decide a forecast were tied")
 	excuseSameRound     = newExcuse("a waiting claim's user may have got GPUs in the same round")
 	excuseLargeJump     = newExcuse("the cluster's time may have jumped by over two seconds")
-	excuseNoUser        = newExcuse("an administrator did not run a job on a claim without a user")
 	excuseDisconnected  = newExcuse("a job may have learned late of its fence or its longest duration")
 	excuseRefusedClaim  = newExcuse("a job found no room after it had refused a claim")
 	excuseWatchFault    = newExcuse("a watch outlasted its rights during a fault")

@@ -85,7 +85,6 @@ func (c *storedClaim) amount(class string) (sum int64) {
 
 // facts are what the checks know of one state. They are immutable.
 type facts struct {
-	upgraded    bool // the cluster uses format level 9 or later
 	inventories []inventory
 	claims      map[string]*storedClaim
 	// expired has the claims whose lease has run out, and which may resume.
@@ -96,7 +95,7 @@ type facts struct {
 }
 
 func readFacts(s *tree.State) *facts {
-	b := &facts{upgraded: s.Rules() >= tree.RulesFifth, claims: map[string]*storedClaim{}, expired: map[string]*storedClaim{}, settings: map[string]int64{}}
+	b := &facts{claims: map[string]*storedClaim{}, expired: map[string]*storedClaim{}, settings: map[string]int64{}}
 	for p := range s.Providers(0) {
 		b.addProvider(p)
 	}
@@ -251,7 +250,7 @@ func (b *facts) userLimit(user, class string) int64 {
 	if limit := b.settings[limitKey(user, class)]; limit != 0 || user == "" {
 		return limit
 	}
-	if b.upgraded && slices.Contains(b.admins, user) {
+	if slices.Contains(b.admins, user) {
 		return 0
 	}
 	return b.settings[limitKey(wire.EveryUser, class)]

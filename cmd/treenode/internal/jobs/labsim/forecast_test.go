@@ -101,7 +101,7 @@ func (l *lab) newForecast() *forecast {
 }
 
 func sameHardware(a, b *facts) bool {
-	return a.upgraded == b.upgraded && slices.Equal(a.inventories, b.inventories) && maps.Equal(a.settings, b.settings) && slices.Equal(a.admins, b.admins)
+	return slices.Equal(a.inventories, b.inventories) && maps.Equal(a.settings, b.settings) && slices.Equal(a.admins, b.admins)
 }
 
 func sameClaim(a, b *storedClaim) bool {

@@ -56,10 +56,8 @@ func (p *plan) addGateSteps(end time.Duration) {
 	}
 }
 
-// newShell returns a shell of the user on some machine, once the cluster keeps records.
+// newShell returns a shell of the user on some machine.
 func (a *action) newShell(user *person) *shell {
-	for !a.journal.latest().keepsRecords() && a.sleep(time.Second) { //nolint:revive // the condition waits
-	}
 	w := &shell{home: a.homeOf(a.submitter(user), pick(a.Rand, a.machines))}
 	if a.IntN(4) == 0 {
 		w.fixedToken = w.user.token
@@ -80,7 +78,7 @@ func (a *action) newGatedJob(g gating) *labJob {
 // submitGated submits jobs with one command, waits for that command, and reports whether the jobs were accepted.
 func (a *action) submitGated(jobs ...*labJob) bool {
 	h := jobs[0].gating.shell.home
-	if !h.on || !a.journal.latest().keepsRecords() {
+	if !h.on {
 		return false
 	}
 	for _, j := range jobs {

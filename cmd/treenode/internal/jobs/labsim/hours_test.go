@@ -61,13 +61,10 @@ func scoreOf(claim *storedClaim, from, until, now tree.Time) time.Duration {
 	return time.Duration(hours * float64(time.Hour))
 }
 
-// chargesJobs reports whether the entry's state has the rules of format level 10 for GPU time.
-func (e *entry) chargesJobs() bool { return e.state != nil && e.state.Rules() >= tree.RulesSixth }
-
 // runningScore returns what a user's jobs that run without their claims after the entry add to the score at the
 // time now.
 func (e *entry) runningScore(user string, now tree.Time) (sum time.Duration) {
-	if !e.chargesJobs() {
+	if e.state == nil {
 		return 0
 	}
 	for r := range e.state.ExpiredClaims() {
@@ -84,7 +81,7 @@ func (l *lab) unclaimedScore(c *change, user string) (sum time.Duration) {
 	now := c.after.logTime
 	for _, v := range c.unclaimed {
 		claim := l.journal.claims[v.Consumer.String()]
-		if claim == nil || c.ownerOf(claim) != user || !c.before.chargesJobs() {
+		if claim == nil || c.ownerOf(claim) != user {
 			continue
 		}
 		switch v.Field {
@@ -119,13 +116,7 @@ func (l *lab) checkScores(c *change) {
 		after.scores[user] = time.Duration(float64(score) * math.Exp(-elapsed(before.logTime, after.logTime).Hours()/meanLife))
 	}
 	for _, claim := range before.claims {
-		since := before.logTime
-		if !before.upgraded { // the scores begin with the claims that exist at the upgrade
-			since = claim.created
-		}
-		if after.upgraded {
-			after.scores[claim.user] += scoreOf(claim, since, after.logTime, after.logTime)
-		}
+		after.scores[claim.user] += scoreOf(claim, before.logTime, after.logTime, after.logTime)
 		if c.waives(claim) {
 			after.scores[claim.user] -= scoreOf(claim, claim.created, after.logTime, after.logTime)
 		}
@@ -165,7 +156,7 @@ const minOutage = 30 * time.Second
 // outageBefore returns the entry before the i-th if an outage lies between the two, or nil.
 func (j *journal) outageBefore(i int) *entry {
 	before, e := j.entries[i-1], j.entries[i]
-	if before.chargesJobs() && (e.restarts || elapsed(before.logTime, e.logTime) >= minOutage) {
+	if before.state != nil && (e.restarts || elapsed(before.logTime, e.logTime) >= minOutage) {
 		return before
 	}
 	return nil
@@ -205,20 +196,12 @@ func (l *lab) checkOutage(c *change, r *request, claim *storedClaim, lastSeen tr
 		if returned := j.renewed.Sub(back.applied); j.consumer == claim.id && returned > margin {
 			l.fail(accurate, "%s is not charged for an outage, although it has renewed its lease %v after it", j, returned)
 		}
-		releasedByJob := slices.Contains(c.released, claim.id) && !r.released && !j.started.IsZero()
-		if releasedByJob && l.journal.beganWithHolder(claim.id) {
+		if slices.Contains(c.released, claim.id) && !r.released && !j.started.IsZero() {
 			l.fail(accurate, "%s is not charged for an outage, although it has released its claim after it", j)
 		}
 	case j.lostPower && back.applied.Sub(j.ended) > commandTimeout && before.claims[claim.id].user == claim.user:
 		l.fail(accurate, "%s is charged for an outage of %v, in which it has died", j, elapsed(before.logTime, back.logTime))
 	}
-}
-
-// beganWithHolder reports whether a consumer's first claim had a holder. A job from before format level 10 names
-// none in its requests, even if a claim that it has made again has one.
-func (j *journal) beganWithHolder(id string) bool {
-	first := pickFirst(j.entries, func(e *entry) bool { return e.claims[id] != nil })
-	return first.state.HolderOf(mustParse(id)) != 0
 }
 
 // lastOutage returns the entries around the latest outage in the life of a claim, or nil.

@@ -66,7 +66,6 @@ func (p *plan) useIdleSteps() {
 		if p.seed&needSeeds != 0 {
 			p.steps[0].event = &needEvent
 		}
-		p.upgrades, p.firstLevel = false, 0
 		p.machines, p.nodes = 1, 1
 		if p.seed%5 == 0 { // an hour of Raft's heartbeats is expensive
 			p.nodes = 3

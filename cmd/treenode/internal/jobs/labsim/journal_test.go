@@ -201,9 +201,6 @@ func (c *change) justBefore(claim *storedClaim) *entry {
 // checkChange checks the claims that an entry has made, changed or removed.
 func (l *lab) checkChange(c *change) {
 	before, after := c.before, c.after
-	if after.upgraded && !before.upgraded {
-		l.countUpgrade()
-	}
 	for _, m := range l.machines {
 		host := slot{m.name, cpuClass}
 		connected := later(later(m.unreachable.last(), l.reconnectedSince()), m.firstReading)
@@ -292,7 +289,7 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	case released && !r.released && (j == nil || j.running() && j.consumer == claim.id):
 		l.fail(undisturbed, "the claim of %s was released, although nobody with the right has asked for that", r)
 	case released:
-	case c.cancels(claim.id) && j.submission != nil && !j.submission.hasRecord(): // the job is treated like a job of an earlier version
+	case c.cancels(claim.id) && j.submission != nil && !j.submission.hasRecord(): // the cluster releases the claim of a job without a record
 	case j == nil:
 		end, _ := r.ends.bounds(time.Now(), l.restoredAt)
 		if l.judges(subjectTimedClaim, l.timeSteadySince(r.submitted)) && time.Until(end) > clockError+l.driftSince(r.submitted) {
@@ -302,18 +299,11 @@ func (l *lab) checkRemoval(c *change, claim *storedClaim) {
 	case j.hung() && c.before.claims[claim.id].end != 0 && elapsed(claim.end, c.after.logTime) > stopAllowance+lease-j.grace-atOnce:
 		j.wasOverdue = true
 	case j.consumer != claim.id:
-	// Before level 9, a wrong clock at boot is not corrected, so the claim of a job that has finished may be overdue.
-	case !j.running() && claim.end != 0 && l.beforeUpgrade(r.submitted) && !l.timeSteadySince(r.submitted):
 	case time.Since(j.renewed) < lease:
 		l.fail(undisturbed, "the lease of %s has run out %v after a renewal", j, time.Since(j.renewed))
 	case j.running() && !j.lost && !j.mayMissRenewals():
 		l.fail(undisturbed, "the lease of %s has run out without an outage", j)
 	}
-}
-
-// beforeUpgrade reports whether the cluster had an earlier format level at t.
-func (l *lab) beforeUpgrade(t time.Time) bool {
-	return l.plan.upgrades && (l.upgradedAt.IsZero() || t.Before(l.upgradedAt))
 }
 
 // checkExtraTime checks that a timed claim which has ended has had its extra time after an outage. The leader
@@ -323,9 +313,7 @@ func (l *lab) checkExtraTime(c *change, r *request, claim *storedClaim) {
 	for i, e := range entries[1:] {
 		before := entries[i]
 		extra, old := min(maxExtraTime, elapsed(before.logTime, e.logTime)-poll), before.claims[claim.id]
-		// Below level 10, a leader that has started since may have lost the extra time with a snapshot.
-		remembered := before.chargesJobs() || e.term == c.after.term
-		promised := extra > poll && remembered && e.epoch == before.epoch && before.index != 0 && e.epoch == c.after.epoch
+		promised := extra > poll && e.epoch == before.epoch && before.index != 0 && e.epoch == c.after.epoch
 		if promised && old != nil && old.hold == claim.hold && elapsed(e.logTime, c.after.logTime) < extra && l.timeSteadySince(r.submitted) {
 			l.fail(durable, "%s has ended %v after an outage of %v, without its extra time", r, elapsed(e.logTime, c.after.logTime), extra+poll)
 		}

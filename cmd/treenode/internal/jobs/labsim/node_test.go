@@ -24,8 +24,6 @@ import (
 const (
 	maxNodes     = 3
 	foundingFile = "founding.json"
-	// previousLevel is the oldest format level from which a history with an upgrade starts.
-	previousLevel = 8
 	// recoveryTime limits the wait for a cluster that has no fault.
 	recoveryTime = 90 * time.Second
 )
@@ -95,7 +93,6 @@ func (n *node) startServer(expect int) {
 		BootstrapExpect: expect, Join: join, Insecure: true, Authenticated: true, Logger: logger, Version: "simulated",
 		StoredUsers:    &server.StoredUsers{FoundingFile: filepath.Join(l.dir, foundingFile)},
 		RequestTimeout: cluster.DefaultTiming().Request, DiskReserve: 1, SnapshotThreshold: 32, FairQueue: l.fair,
-		EntryLevel:         l.level,
 		CheckpointInterval: -1, // a checkpoint holds a mutex across calls
 		Simulated: &server.Simulated{ListenAPI: l.network.Listen, ListenPeer: l.network.ListenPeer, Adjust: func(c *cluster.Config) {
 			c.Timing = timing

@@ -42,8 +42,7 @@ type sample struct {
 	status    wire.Status
 	consumers []wire.Consumer
 	unclaimed []wire.Unclaimed
-	// jobs is nil if the cluster keeps no records yet.
-	jobs map[string]wire.Job
+	jobs      map[string]wire.Job
 	// entry has the state that status shows.
 	entry *entry
 	// These are read less often. traits is nil if they were not.
@@ -448,10 +447,7 @@ func (l *lab) compareGPU(d *device, entries []wire.GPUStatus) {
 		attributed := (p.job == nil || !m.locks) && slices.ContainsFunc(claims, func(h wire.StatusHolder) bool {
 			return h.Since.Before(p.started.Add(max(0, l.leadership.offset) + atOnce))
 		})
-		// Before level 9 the store has only the agent's cordon, which names one process. A claim or an operator's
-		// cordon is shown in its place.
-		hidden := !l.observer.entry.upgraded && (len(claims)+len(unclaimed) > 0 || inventory.operatorCordon)
-		if !shown && !attributed && !hidden {
+		if !shown && !attributed {
 			l.differs(accurate, m.lag(), "process %d of %s (job %v) runs on %s, which is shown as %s", p.pid, p.user.name, p.job, d, states(entries))
 		}
 	}
@@ -500,14 +496,14 @@ func (l *lab) compareJob(j *labJob) {
 		j.reported = o.lastAt.Add(-heartbeat) // the report is that old at most
 	}
 	visible := m.locks || slices.ContainsFunc(j.process.gpus, (*device).works) // to the agent; see docs/operating/gpus.md
-	if o.entry.upgraded && visible && !o.drainWaitsFor(j) {
+	if visible && !o.drainWaitsFor(j) {
 		l.differs(accurate, m.lag(), "%s runs, but drain would not wait for it", j)
 	}
 	// Limits count claims, so the job must get its claim back if there is room for it.
 	if expired != nil && o.entry.hasRoomFor(expired) && j.state == lifecycle.Running {
 		l.differs(accurate, m.lag(), "%s runs without its claim, although nobody else has its resources", j)
 	}
-	if expired == nil && j.claim == nil && !j.wasReleased() && !j.restored() && j.submitted.After(l.upgradedAt) && o.entry.upgraded && j.state == lifecycle.Running {
+	if expired == nil && j.claim == nil && !j.wasReleased() && !j.restored() && j.state == lifecycle.Running {
 		l.differs(accurate, l.storeLag(), "%s runs without its claim, and the store has no record of it", j)
 	}
 }
@@ -537,7 +533,7 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 			l.differs(accurate, renewal, "%s has no SIGTERM after the end of its claim", j)
 		}
 	case j.hung():
-		if due := l.overdueAt(c); !due.IsZero() && now.After(due) && l.journal.since(l.realTime(c.created))[0].upgraded {
+		if due := l.overdueAt(c); !due.IsZero() && now.After(due) {
 			// After all nodes were off, a claim that seems to be over gets extra time: the clocks may be wrong.
 			lag := allowance{l.respondsSince(), atOnce + j.drift()}
 			if l.restartedSince(now.Add(-maxExtraTime - atOnce)) {

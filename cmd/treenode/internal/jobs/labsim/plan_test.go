@@ -13,8 +13,6 @@ type plan struct {
 	seed                    uint64
 	nodes, machines, people int
 	fair                    bool    // the order of the queue
-	upgrades                bool    // the nodes begin at previousLevel
-	firstLevel              int     // the nodes' initial format level, or 0 for the current level
 	submitFraction          float64 // the fraction of the eligible jobs that are submitted instead of run
 	longestJob              time.Duration
 	steps                   []step

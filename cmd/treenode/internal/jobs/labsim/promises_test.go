@@ -239,10 +239,7 @@ func (j *labJob) checkStop(stop process.Stop) {
 	shortened := j.claim != nil && (slices.ContainsFunc(j.claim.ends[1:], tooNear) || j.restored() || !steady)
 	noRoomForGrace := !hardEnd.IsZero() && (hardEnd.Sub(j.started) < j.grace+slack || shortened)
 	if stop.Result.Cause == process.Lost {
-		// Below level 10, a leader that has started from a snapshot may not grant the rest of a claim's extra time.
-		mayLoseExtraTime := j.claim != nil && l.leaderStartedAfter(j.claim.submitted) && !l.journal.since(j.claim.submitted)[0].chargesJobs()
-		inExtraTime := mayLoseExtraTime && !hardEnd.IsZero() && now.After(hardEnd)
-		j.checkLoss(stop, inExtraTime || noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
+		j.checkLoss(stop, noRoomForGrace && (now.After(hardEnd.Add(-slack)) || !steady))
 		return
 	}
 	switch {
@@ -384,7 +381,7 @@ func (j *labJob) mayNotUseClaim(err error) bool {
 	})
 	_, elsewhere := errors.AsType[*lifecycle.ElsewhereError](err)
 	waited := j.wait >= 0 && time.Since(j.submitted) >= j.wait
-	forbidden := c.user != j.user || j.user.mayLackRightTo(c)
+	forbidden := c.user != j.user
 	missing := l.journal.anySince(j.submitted, func(b *facts) bool { return b.claims[c.consumer] == nil })
 	restoredAway := j.restored() && (missing || client.CodeOf(err) == wire.CodeClusterMismatch)
 	return forbidden || elsewhere && c.machine != j.machine || restoredAway || over || unreadable || faulty || waited
@@ -416,7 +413,5 @@ func (j *labJob) wouldWaitForOuter() bool {
 		}
 		return !o.fits(&j.request, inventory.works, j.isInside)
 	})
-	// Before level 9, it also fails if a waiter has reserved the rest.
-	reserved := !l.journal.since(j.submitted)[0].upgraded && slices.ContainsFunc(l.mayBeAhead(&j.request, nil, l.journal.latest()), j.competes)
-	return tooLarge || reserved
+	return tooLarge
 }

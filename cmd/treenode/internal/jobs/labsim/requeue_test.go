@@ -53,7 +53,6 @@ func (p *plan) hasTrainings() bool { return p.seed&requeueSeeds != 0 }
 func (p *plan) useRequeueSteps() {
 	if p.hasTrainings() {
 		p.steps = []step{{event: &requeueEvent, stream: 1, needed: true}}
-		p.upgrades, p.firstLevel = false, 0
 	}
 	if p.hasTrainings() && p.seed&absenceSeeds != 0 {
 		p.nodes, p.machines = 1, 2

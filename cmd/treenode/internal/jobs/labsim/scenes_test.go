@@ -59,7 +59,6 @@ func (p *plan) addScenes() {
 	case lostCPUsSeed:
 		p.steps = append(p.steps, step{at: between(r, 0, 3*time.Second), event: &lostCPUsEvent, stream: stream + 3})
 	case upgradeSeed:
-		p.upgrades = true
 		p.steps = append(p.steps, step{event: &upgradeEvent, stream: stream + 3, needed: true})
 	}
 }
@@ -429,7 +428,7 @@ func (a *action) blackout(m *machine, length time.Duration) {
 	}
 }
 
-// upgrade restarts the nodes one by one with the present format level. The cluster switches after the last.
+// upgrade restarts the nodes one by one, as a rolling upgrade does.
 func upgrade(a *action) {
 	a.fillSceneMachine(80 * time.Second)
 	a.sleep(between(a.Rand, 0, 15*time.Second))
@@ -437,28 +436,11 @@ func upgrade(a *action) {
 		a.releaseCutOff()
 	}
 	a.maintain(func() {
-		a.level = 0
 		for _, n := range a.members() {
 			a.restart([]*node{n}, false, between(a.Rand, 0, 2*time.Second))
 			a.awaitHealthy()
+			met := a.inFlight()
+			a.met[metUpgrade] = a.met[metUpgrade] || (met["job"] && met["queued"] && met["claim"])
 		}
 	})
-}
-
-// countUpgrade records what was in flight when the cluster switched its format level.
-func (l *lab) countUpgrade() {
-	l.logf("the cluster has switched its format level")
-	l.upgradedAt = time.Now()
-	for _, p := range filter(l.people, func(p *person) bool { return p.account().role == roleAdmin }) {
-		p.changing.begin()() // from now on, their claims have an owner
-	}
-	met := l.inFlight()
-	l.met[metUpgrade] = met["job"] && met["queued"] && met["claim"]
-}
-
-// awaitUpgrade waits until the cluster uses the present format level. Before that, the manual promises less
-// about accounts.
-func (l *lab) awaitUpgrade() {
-	for !l.journal.latest().upgraded && l.sleep(time.Second) { //nolint:revive // the condition waits
-	}
 }

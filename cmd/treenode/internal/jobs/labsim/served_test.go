@@ -122,16 +122,12 @@ func (o queueState) endOf(r *request) tree.Time {
 	return after(o.now, length)
 }
 
-// owner returns the user and the project that a request claims for. An administrator's claims have no project,
-// and before level 9 no user either.
+// owner returns the user and the project that a request claims for. An administrator's claims have no project.
 func (o queueState) owner(r *request) (user, project string) {
-	switch {
-	case !slices.Contains(o.admins, r.user.name):
-		return r.user.name, r.user.account().project
-	case o.upgraded:
+	if slices.Contains(o.admins, r.user.name) {
 		return r.user.name, ""
 	}
-	return "", ""
+	return r.user.name, r.user.account().project
 }
 
 // quotasOf returns the limits of a request, with what it needs of each.
@@ -203,10 +199,10 @@ func (o queueState) mayReserve(first, r *request) bool {
 		return true
 	case o.unschedulable(first), (o.exceeds(first, anyQuota) || o.aboveLimit(first)) && !first.user.unsettled():
 		return false
-	case r.outer != nil && !o.fits(first, inventory.planned, r.isInside) && o.upgraded:
+	case r.outer != nil && !o.fits(first, inventory.planned, r.isInside):
 		return false
 	}
-	backfills := o.upgraded && o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, inventory.planned, o.backfillEnd)
+	backfills := o.endOf(r) != never && after(o.endOf(r), time.Second) < o.startOf(first, inventory.planned, o.backfillEnd)
 	return !backfills
 }
 
@@ -215,7 +211,7 @@ func (r *request) isInside(c *storedClaim) bool { return r.outer != nil && c.id 
 
 // mayKeepLimit reports whether first may keep a part of a limit from r, which is behind it.
 func (o queueState) mayKeepLimit(first, r *request) bool {
-	if !o.upgraded || o.endOf(r) == never || r.outer != nil || first.returning() || first.user.unsettled() {
+	if o.endOf(r) == never || r.outer != nil || first.returning() || first.user.unsettled() {
 		return true
 	}
 	return after(o.endOf(r), time.Second) >= o.earliestStart(first)
@@ -339,15 +335,13 @@ func (o queueState) mayHaveHadTurn(r *request) bool {
 		return true
 	}
 	return slices.ContainsFunc(o.lab.allRequests(), func(other *request) bool {
-		if other == r || other.gpus == 0 || !o.sharesScore(r, other) {
+		if other == r || other.gpus == 0 || r.user != other.user {
 			return false
 		}
 		mayBeQueued := other.asking || other.lingers()
 		return time.Since(other.lastGranted) < atOnce+sweepError+clockError || (mayBeQueued && o.fits(other, inventory.inService, everyClaim))
 	})
 }
-
-func (o queueState) sharesScore(a, b *request) bool { return a.user == b.user || !o.upgraded }
 
 // meets reports whether two requests need the same pool or the same limit.
 func (o queueState) meets(a, b *request) bool {
@@ -372,11 +366,7 @@ func (l *lab) compareStart(o queueState, r *request, q wire.QueuedClaim, ahead [
 	case o.mustStart(&plain, ahead):
 		l.differs(served, l.queueLag(), "%s waits for %s, although it fits and delays no reservation", r, q.Reason)
 	case o.mustStart(r, ahead):
-		lag := l.queueLag()
-		if r.submitted.Before(l.upgradedAt) { // its open poll may lack the terms
-			lag.from = later(lag.from, l.upgradedAt.Add(poll))
-		}
-		l.differs(served, lag, "%s waits for %s, although it may use what is reserved", r, q.Reason)
+		l.differs(served, l.queueLag(), "%s waits for %s, although it may use what is reserved", r, q.Reason)
 	}
 }
 
@@ -530,21 +520,15 @@ func (r *request) cameBefore(other *request) bool {
 	}
 	// Only a new leader goes by the times in the tickets.
 	steady := !l.leadership.absent.since(r.queued) || (l.timeSteadySince(r.queued) && other.submitted.Sub(r.queued) > l.driftSince(r.queued))
-	// Before format level 9, a waiting claim loses its place if its lease runs out before the client has heard of the grant. A
-	// nested job that refuses its claim loses its place too.
-	lostAtOldLevel := (r.lastGranted.After(r.refused) || r.outer != nil && len(r.grants) > 0) && l.plan.upgrades && (l.upgradedAt.IsZero() || r.lastGranted.Before(l.upgradedAt))
 	// The release of a claim that a dead waiter has left behind uses up the job's ticket.
 	usedUp := l.excused(excuseTicketUsedUp, r.released && r.awaySince(r.submitted))
-	return steady && !lostAtOldLevel && !usedUp
+	return steady && !usedUp
 }
 
 // goesFirst reports whether the lab's order certainly puts r before other, in the state of an entry.
 func (r *request) goesFirst(other *request, e *entry) bool {
 	l := r.lab
-	if l.fair && l.plan.upgrades && (r.user.unsettled() || other.user.unsettled()) {
-		return false // the queue may still go by the score of claims without a user
-	}
-	if !l.fair || !e.upgraded {
+	if !l.fair {
 		return r.cameBefore(other)
 	}
 	if r.user == other.user && (r.gpus == 0) == (other.gpus == 0) {
@@ -595,21 +579,18 @@ func (l *lab) mayBeAhead(r, except *request, e *entry) []*request {
 }
 
 // bypasses reports whether r may take what the queue has reserved.
-func (r *request) bypasses(b *facts) bool {
-	if r.job != nil {
-		return r.outer != nil && !b.upgraded // the cluster cannot be told of the job around it
-	}
-	return r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
+func (r *request) bypasses() bool {
+	return r.job == nil && r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
 }
 
 // checkTurn checks a claim that the queue has granted. The queue must already have formed, the claim must have no withheld
 // GPU, and the claim must last for at least the job's --for.
 func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
-	if got := elapsed(claim.created, claim.hold.Until); r.job != nil && !l.plan.upgrades && got < r.limit-time.Second && claim.hold.Until != 0 {
+	if got := elapsed(claim.created, claim.hold.Until); r.job != nil && got < r.limit-time.Second && claim.hold.Until != 0 {
 		l.fail(undisturbed, "%s has got a claim for %v, want its --for of %v", r, got, r.limit)
 	}
 	s := &l.leadership
-	if r.wait == 0 || r.bypasses(c.before.facts) {
+	if r.wait == 0 || r.bypasses() {
 		return
 	}
 	mayEnd := r.wait > 0 && time.Since(r.submitted) > r.wait-atOnce
@@ -624,7 +605,7 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 	for slot := range claim.amounts {
 		d := l.device(slot.provider)
 		if d != nil && c.before.inventory(slot).capacity == 1 {
-			l.checkStopped(c, r, d)
+			l.checkStopped(r, d)
 		}
 		if d == nil || time.Since(d.refused) > heartbeat || l.reconnectedSince().After(d.refused.Add(-atOnce)) || d.machine.unreachable.since(d.refused.Add(-lease)) {
 			continue
@@ -642,7 +623,7 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 }
 
 // checkStopped checks that the queue has not given r the GPU of a released job that is still running and connected.
-func (l *lab) checkStopped(c *change, r *request, d *device) {
+func (l *lab) checkStopped(r *request, d *device) {
 	for _, p := range d.processes() {
 		j := p.job
 		if j == nil || j.claim != nil || !l.timeSteadySince(j.submitted) || j.restored() {
@@ -652,10 +633,7 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 			continue
 		}
 		released := l.journal.released[j.consumer]
-		// Claims have holders from format level 10 on. An older claim gets no holder when it is resumed.
-		hasHolder := !slices.ContainsFunc(l.journal.entries, func(e *entry) bool { return e.claims[j.consumer] != nil && !e.chargesJobs() })
-		listed := c.before.state.Rules() >= tree.RulesSeventh && !l.plan.upgrades && hasHolder
-		if listed && time.Since(released) < lease/2-l.driftSince(released) && released.Sub(j.renewed) < lease/3 {
+		if time.Since(released) < lease/2-l.driftSince(released) && released.Sub(j.renewed) < lease/3 {
 			l.fail(served, "%s has got %s, on which %s still runs, %v after its release", r, d, j, time.Since(released))
 		}
 	}
@@ -663,7 +641,7 @@ func (l *lab) checkStopped(c *change, r *request, d *device) {
 
 // checkPassing checks that a new claim takes nothing from a waiting claim that goes first.
 func (l *lab) checkPassing(c *change, r *request, claim *storedClaim) {
-	if r.bypasses(c.before.facts) {
+	if r.bypasses() {
 		return
 	}
 	if slices.ContainsFunc(l.mayBeAhead(r, nil, c.before), (*request).waiting) {
@@ -740,7 +718,7 @@ func (o queueState) judgePassing(r *request, claim *storedClaim, first *request,
 	}
 	// Only claims that go through the queue share a limit in its order.
 	takesQuota := r.named == nil && o.takesQuota(claim, first, ahead)
-	if takesQuota && (!o.upgraded || !claim.hold.Backfill || o.endOf(r) > after(o.latestStartUnderLimit(first, ahead), clockError)) {
+	if takesQuota && (!claim.hold.Backfill || o.endOf(r) > after(o.latestStartUnderLimit(first, ahead), clockError)) {
 		return delays
 	}
 	switch {
@@ -748,7 +726,7 @@ func (o queueState) judgePassing(r *request, claim *storedClaim, first *request,
 		return endsInTime
 	case !o.takesFrom(claim, first, ahead) || !o.reserves(first, ahead):
 		return takesNothing
-	case o.upgraded && o.endOf(r) <= after(o.latestStart(first, ahead), clockError):
+	case o.endOf(r) <= after(o.latestStart(first, ahead), clockError):
 		return endsInTime
 	}
 	return delays
@@ -818,12 +796,11 @@ func (o queueState) aboveLimit(r *request) bool {
 	return o.aboveDuration(r)
 }
 
-// aboveDuration reports whether the queue knows that r needs more than its user's longest duration. Before level 9, it
-// does not know a job's --for.
+// aboveDuration reports whether the queue knows that r needs more than its user's longest duration.
 func (o queueState) aboveDuration(r *request) bool {
 	user, _ := o.owner(r)
 	longest := o.longest(user)
-	return user != "" && (o.upgraded || r.job == nil) && longest > 0 && r.limit > longest
+	return longest > 0 && r.limit > longest
 }
 
 // mayBeRefused reports whether r may have lacked room or a limit, at some time from t on.
@@ -831,7 +808,7 @@ func (r *request) mayBeRefused(t time.Time) bool {
 	l := r.lab
 	return r.user.unsettled() || slices.ContainsFunc(l.journal.since(t), func(e *entry) bool {
 		o := queueState{e.facts, l, e.logTime}
-		if r.bypasses(e.facts) {
+		if r.bypasses() {
 			return !o.mustStart(r, nil)
 		}
 		// Without a wait, a request has no place of its own, and its end is not looked at.

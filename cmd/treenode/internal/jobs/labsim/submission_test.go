@@ -406,10 +406,6 @@ func (s *submission) mayFail(err error) bool {
 	}
 	// Until the job is accepted, "treenode submit" fails as any command does.
 	undecided := client.IsUnknown(err) || client.IsNotApplied(err) || client.CodeOf(err) == wire.CodeClusterMismatch
-	if !s.admitted && client.CodeOf(err) == wire.CodeInvalid && l.restoredAt.After(j.submitted) {
-		// The backup may be from before the cluster kept records.
-		return slices.ContainsFunc(l.journal.since(j.submitted), func(e *entry) bool { return !e.keepsRecords() })
-	}
 	return !s.admitted && undecided && (j.connectedSince().After(j.submitted) || !l.timeSteadySince(j.submitted))
 }
 

@@ -171,7 +171,6 @@ func (a *action) sendTransactions(kind string, next func(*state) (string, wire.T
 }
 
 func sendPersonTransactions(a *action) {
-	a.awaitUpgrade()
 	p := pickIf(a.Rand, a.people, func(p *person) bool { return len(p.accounts) > 1 })
 	if p == nil || a.IntN(3) == 0 {
 		p = pick(a.Rand, a.people)
@@ -288,7 +287,6 @@ func (a *action) claimOps(s *state, p *person, steady bool) []wire.Op {
 }
 
 func sendAgentTransactions(a *action) {
-	a.awaitUpgrade()
 	host := pick(a.Rand, []string{spareHost, spareHost, spareHost, neighbourHost})
 	a.happens("%s", host)
 	a.sendTransactions(byAgents, func(s *state) (string, wire.Txn) {

@@ -71,12 +71,11 @@ func (r *runner) announce(ctx context.Context, held *client.Held) {
 		switch left, limited := held.TimeLeft(); {
 		case pending:
 			send(ctx, stop)
-		case wasPending: // an older cluster rejects BeforeEnd, so withdraw the earlier report explicitly
-			send(ctx, withdrawal)
-			sent = time.Time{}
 		case limited && r.role == runningOnClaim:
 			stop.InMillis = max(0, left-in).Milliseconds()
 			send(ctx, stop)
+		case wasPending:
+			send(ctx, withdrawal)
 		}
 		wasPending, wasOver = pending, in == 0
 	}

@@ -111,7 +111,7 @@ type OfferedJob struct {
 	client.Offer
 	// Until is the end with which the claim was made, if any.
 	Until *time.Time `json:"Until"`
-	// Job describes the job for its record. Recorded is set if the job has a record. Earlier releases send neither field.
+	// Job describes the job for its record. Recorded is set if the job has a record.
 	Job      wire.JobSpec `json:"Job"`
 	Recorded bool         `json:"Recorded"`
 }
@@ -203,8 +203,6 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 	}
 	claim, ok := r.held.Offer()
 	switch {
-	case claim.Holder == 0:
-		return "", errors.New("the cluster cannot hand a claim to another machine: upgrade all nodes first")
 	case isOutage(err) || (err == nil && !ok):
 		return Waiting, r.refuse(ctx, nil)
 	case err != nil:

@@ -41,7 +41,6 @@ func (r *runner) prepareGPUs(ctx context.Context, claimed []devicelock.Claimed) 
 	// Only a new claim can be given back. Processes on an existing claim's GPUs may be its owner's.
 	r.gpus = gpus
 	if r.role != runningOnClaim {
-		gpuenv.RejectCombinedMIG(gpus)
 		r.rejected = withProblems(gpus)
 		if len(r.rejected) > 0 {
 			return nil

@@ -3,10 +3,8 @@ package lifecycle
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -122,7 +120,7 @@ func (b *box) denyExplain() {
 
 // The other GPU is cordoned. The limit has room for the nested job, but not for the enclosing job twice.
 func TestNestedJobNearItsLimitWaitsForCordon(t *testing.T) {
-	withOneExplanation(t, func(t *testing.T, b *box) {
+	withoutSearch(t, func(t *testing.T, b *box) {
 		b.must(b.admin.SetLimit(t.Context(), "vision", gpu.Class, 2))
 		b.start(func(s *runArgs) { s.Request.Name, s.Request.Project = "outer", "vision" }).awaitState(Running)
 		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
@@ -138,7 +136,7 @@ func TestNestedJobNearItsLimitWaitsForCordon(t *testing.T) {
 
 // The machine has three CPUs, and each job needs two. The limit has room for both, but not for the outer one twice.
 func TestNestedJobNearItsLimitSeesDeadlock(t *testing.T) {
-	withOneExplanation(t, func(t *testing.T, b *box) {
+	withoutSearch(t, func(t *testing.T, b *box) {
 		b.noLocks = true
 		b.must(b.admin.AddTraits(t.Context(), hostUUID, []string{"COMPUTE_NODE"}))
 		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 3}}))
@@ -156,35 +154,12 @@ func TestNestedJobNearItsLimitSeesDeadlock(t *testing.T) {
 	})
 }
 
-// explainNoLimits acts as a node of an earlier version, whose rejection for a limit has no explanation.
-func (b *box) explainNoLimits() {
-	b.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
-		if !r.URL.Query().Has(wire.ParamDryRun) {
-			store.ServeHTTP(w, r)
-			return
-		}
-		recorded := httptest.NewRecorder()
-		store.ServeHTTP(recorded, r)
-		body := recorded.Body.String()
-		if strings.Contains(body, string(wire.CodeLimitExceeded)) {
-			body = strings.Replace(body, `"explanation"`, `"xxxxxxxxxxx"`, 1)
-		}
-		maps.Copy(w.Header(), recorded.Header())
-		w.WriteHeader(recorded.Code)
-		_, _ = io.WriteString(w, body)
+// withoutSearch runs a test in which only a dry run explains a lack of room beyond a limit.
+func withoutSearch(t *testing.T, test func(*testing.T, *box)) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.denyExplain()
+		test(t, b)
 	})
-}
-
-// withOneExplanation runs a test in which only a dry run explains a lack of room beyond a limit, and then only a search.
-func withOneExplanation(t *testing.T, test func(*testing.T, *box)) {
-	for name, restrict := range map[string]func(*box){"no right to search": (*box).denyExplain, "old node": (*box).explainNoLimits} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, b *box) {
-				restrict(b)
-				test(t, b)
-			})
-		})
-	}
 }
 
 // The enclosing job, the nested job and another claim need two CPUs each. The wait becomes hopeless below four.

@@ -20,7 +20,7 @@ import (
 // This file gives back a new claim whose devices the job cannot use, and watches those devices.
 //
 // The queue withholds a refused device from all waiting jobs, so only the job that refused it asks the
-// driver about it. If the cluster is too old for that, or other jobs could use the device, the job's
+// driver about it. If the queue was not told, or other jobs could use the device, the job's
 // requests avoid it instead.
 
 const (

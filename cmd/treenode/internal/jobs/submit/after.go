@@ -75,7 +75,7 @@ func pendingOf(jobs []wire.Job) []wire.Job {
 }
 
 // findRecordedJobs is Caller.FindJobs, but fails for a job that may end without a record. Among the jobs that have no record
-// yet, only a running job of "treenode run" in a version that reports its outcome is sure to get a record.
+// yet, only a running job of "treenode run" is sure to get a record.
 func (b *Batch) findRecordedJobs(ctx context.Context, refs []string) ([]wire.Job, error) {
 	list, err := b.caller.FindJobs(ctx, b.caller.Client, refs)
 	for i := range list.Jobs {
@@ -83,7 +83,7 @@ func (b *Batch) findRecordedJobs(ctx context.Context, refs []string) ([]wire.Job
 		consumer, _ := uuid.Parse(j.Consumer) // it is empty while the job waits
 		if slices.Contains(list.Unrecorded, j.ID) && jobid.KindOf(consumer) != jobid.Foreground {
 			return nil, rejection(wire.CodeInvalid, "--after: job %s has no record, so the cluster may never learn how it ends. "+
-				"It is a waiting job of \"treenode run\", or is from an earlier version. Submit when it has ended", j.ID)
+				"It may be a waiting job of \"treenode run\". Submit when it has ended", j.ID)
 		}
 	}
 	return list.Jobs, err

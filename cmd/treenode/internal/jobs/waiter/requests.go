@@ -43,7 +43,7 @@ func (a *admission) checkRequest(ctx context.Context, o *Order, shape string) er
 	}
 	key := shape + " " + resultKey(preview)
 	_, known := a.client.accepted.get(key)
-	a.awaitsQueue = isSingle && (!known || !o.Recorded)
+	a.awaitsQueue = isSingle && !known
 	isRounded := o.Job.Lease%time.Second != 0 // the preview has tried another lease
 	if known && !isRounded {
 		return nil

@@ -102,15 +102,12 @@ func TestSuccessorGetsItsOwnCopyOnlyIfItNeedsFilesOfAnother(t *testing.T) {
 		reports dispatch.Reports
 		own     bool
 	}{
-		"no report":             {own: true},
-		"new files":             {reports: dispatch.Reports{"box": reportOf(false, "a", "b")}, own: true},
-		"no new files":          {reports: dispatch.Reports{"box": reportOf(true, "a", "b"), "far": reportOf(false, "a", "b")}},
-		"a mark is missing":     {reports: dispatch.Reports{"box": reportOf(true, "a")}, own: true},
-		"on an old machine":     {reports: dispatch.Reports{"box": nil, "far": reportOf(false)}},
-		"also on a new machine": {reports: dispatch.Reports{"box": nil, "far": reportOf(false, "a", "b")}, own: true},
-		"another old machine":   {reports: dispatch.Reports{"far": nil}, own: true},
-		"the same copy":         {change: func(_ *Order, r *dispatch.Results) { r.Copies = []string{project.Path()} }},
-		"also another copy":     {change: func(_ *Order, r *dispatch.Results) { r.Copies = []string{project.Path(), ""} }, own: true},
+		"no report":         {own: true},
+		"new files":         {reports: dispatch.Reports{"box": reportOf(false, "a", "b")}, own: true},
+		"no new files":      {reports: dispatch.Reports{"box": reportOf(true, "a", "b"), "far": reportOf(false, "a", "b")}},
+		"a mark is missing": {reports: dispatch.Reports{"box": reportOf(true, "a")}, own: true},
+		"the same copy":     {change: func(_ *Order, r *dispatch.Results) { r.Copies = []string{project.Path()} }},
+		"also another copy": {change: func(_ *Order, r *dispatch.Results) { r.Copies = []string{project.Path(), ""} }, own: true},
 		"another project": {change: func(_ *Order, r *dispatch.Results) {
 			r.Marks = []projectcopy.Mark{{Project: []byte("/other"), Job: "a"}}
 		}},
