@@ -54,6 +54,7 @@ func summarize(values []Value) []string {
 		actions[allocationAction(from, to)] = true
 	}
 	actions[released] = len(lost) > 0
+	actions[changed] = exchangesIDs(values)
 	for _, v := range values {
 		if createdOrRemoved[v.Provider] && v.Consumer == "" {
 			continue
@@ -87,6 +88,20 @@ func summarize(values []Value) []string {
 		}
 	}
 	return all
+}
+
+// exchangesIDs reports whether a consumer has gained or lost an id of an allocation whose amount is the same.
+func exchangesIDs(values []Value) bool {
+	resized := map[[3]string]bool{}
+	for _, v := range values { // a consumer's allocations precede its ids
+		switch allocation := [3]string{v.Consumer, v.Provider, v.Class}; {
+		case v.Kind == string(tree.ChangedAllocation):
+			resized[allocation] = true
+		case v.Kind == string(tree.ChangedID) && !resized[allocation]:
+			return true
+		}
+	}
+	return false
 }
 
 // nameAction returns the action that a change of a name implies.

@@ -45,6 +45,8 @@ func (h *history) client(number int, first *cluster.View) {
 			if h.trims != nil && random.IntN(2) == 0 {
 				w.command.Txn.Ops = slices.Repeat(w.command.Txn.Ops, largeWriteOps/2)
 			}
+			w.ids = 1 + random.IntN(maxClientIDs)
+			w.command.Txn.Ops = append(w.command.Txn.Ops, claimIDs(w))
 			w.startTick = h.record.now()
 			h.record.addWrite(w)
 			if h.proposeWithRetries(random, w) {

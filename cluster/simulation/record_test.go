@@ -36,6 +36,7 @@ type write struct {
 	startTick, endTick uint64
 	revision, index    uint64
 	tries              int
+	ids                int // how many ids its client claims with it
 }
 
 // writeOf returns a command that changes the register twice, so that a duplicate execution shows in the
@@ -143,7 +144,7 @@ func (r *record) checkContent(t testing.TB, writes []*write, first *cluster.View
 		}
 		for len(writes) > 0 && writes[0].revision <= x.view.Tree.Revision() {
 			values[writes[0].register] = writes[0].value
-			counts[writes[0].register] += uint64(len(writes[0].command.Txn.Ops))
+			counts[writes[0].register] += uint64(len(writes[0].command.Txn.Ops) - 1) // all but the claim of ids
 			writes = writes[1:]
 		}
 		for i := range registers {

@@ -119,8 +119,9 @@ func (w *watcher) recordPage(at *span, page feed.Page) {
 			}
 			n := change{index: e.Index, revision: e.Results[i].Revision, id: cmd.RequestID}
 			for _, after := range e.Results[i].Touched.Providers() {
-				inventory, _ := after.Inventory(class)
-				n.totals = append(n.totals, inventory.Total)
+				if inventory, isRegister := after.Inventory(class); isRegister {
+					n.totals = append(n.totals, inventory.Total)
+				}
 			}
 			at.changes = append(at.changes, n)
 		}

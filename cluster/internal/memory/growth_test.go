@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/idset"
 )
 
 // Each type of fsm/tree that implements Op must be named in treatmentOf.
@@ -192,5 +193,30 @@ func TestAllowances(t *testing.T) {
 	claimed := tree.EndJob{Job: tree.JobSpec{ID: maxOutcomes + 1}, Consumer: uuidOf(0)}
 	if !g.Exempt(s, 2, txnOf(outcomeOf(1), claimed)) {
 		t.Error("the outcomes of jobs with a record or a claim are refused")
+	}
+}
+
+// A few leased claims could otherwise take a thousand ids each.
+func TestIDsCountAsGrowth(t *testing.T) {
+	const class = "IPV4_ADDRESS"
+	pool := inventories(1<<20, class)
+	pool[0].IDs, _ = idset.ParseRanges("1-1048576")
+	claimIDs := func(consumer int, amount int64) tree.Op {
+		op := claimOf(class, consumer)
+		op.Consumers[0].Allocations[0].Amount = amount
+		return op
+	}
+	s, g := apply(t, newState(t), tree.PutInventories{Provider: host, Inventories: pool}, claimIDs(1, 2)), new(Guard)
+	for amount, want := range map[int64]bool{1: true, 2: true, 3: false} {
+		if got := g.Exempt(s, 2, txnOf(claimIDs(1, amount))); got != want {
+			t.Errorf("from 2 ids to %d: Exempt() = %v, want %v", amount, got, want)
+		}
+	}
+	leases := 0
+	for ; leases < 100 && g.Exempt(s, 2, txnOf(claimIDs(2+leases, 1000), leaseOf(2+leases))); leases++ {
+		s = apply(t, s, claimIDs(2+leases, 1000))
+	}
+	if want := maxLeasedIDs/1000 + 1; leases != want {
+		t.Errorf("%d leased claims of 1000 ids have passed, want %d", leases, want)
 	}
 }

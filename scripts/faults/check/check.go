@@ -19,6 +19,8 @@ const (
 	RuleIndex          Rule = "index and revision contradict each other"
 	RuleCapacity       Rule = "over capacity"
 	RuleHalf           Rule = "partial transaction"
+	RuleIDTwice        Rule = "id held twice, or missing"
+	RuleIDKept         Rule = "claim lost an id"
 	RuleRefusal        Rule = "unexpected rejection"
 	RuleLinearizable   Rule = "not linearizable"
 	maxFindingsPerRule      = 3
@@ -65,6 +67,7 @@ func Check(h *History, timeout time.Duration) Verdict {
 	c.checkSessions()
 	c.checkIndexes()
 	c.checkReads()
+	c.checkIDs()
 	c.checkRejections()
 	switch result, text := linearizable(h, c.owners, timeout); result {
 	case porcupine.Ok:

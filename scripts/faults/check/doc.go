@@ -15,6 +15,8 @@
 //     constant inventory exceeds its capacity, and no read sees half of a
 //     transaction. These are also checked directly, because such a finding is
 //     more useful than "not linearizable".
+//   - Each unit of a numbered inventory that a claim holds has an id of its own,
+//     and a claim keeps its ids. Which free id it gets is not checked.
 //   - A claim that waited in the queue is an ordinary write: one call makes at
 //     most one claim, within the pool's capacity and its project's limit. The
 //     order in which claimants are served is not checked.

@@ -77,6 +77,8 @@ type Args struct {
 	Total       int32           `json:"total,omitempty"`
 	Claims      []ConsumerClaim `json:"claims,omitempty"`
 	Inventories []Inventory     `json:"inventories,omitempty"` // ascending
+	// Numbered gives the inventory of a created host ids.
+	Numbered bool `json:"numbered,omitempty"`
 	// Generation is the expected generation of PairLeft; nil for any.
 	Generation *int32 `json:"generation,omitempty"`
 }
@@ -132,6 +134,8 @@ type Op struct {
 	Providers *[Providers]ProviderState `json:"providers,omitempty"`
 	Consumers *[Consumers]ConsumerState `json:"consumers,omitempty"`
 	Reported  []Reported                `json:"told,omitempty"`
+	// IDs are those of Consumers.
+	IDs []HeldIDs `json:"ids,omitempty"`
 }
 
 // Written reports whether the operation is a write that was committed. That includes rejections, which

@@ -14,6 +14,8 @@ type State struct {
 	// old generation. Clusters with older versions start remembering at a point that clients cannot
 	// observe.
 	RemembersDeletions bool `json:"goes_on,omitempty"`
+	// Numbered is set if the providers for which IsNumbered is true have ids. The model does not choose them.
+	Numbered bool `json:"numbered,omitempty"`
 	// Gone holds the last generation of each deleted object: negative if the store may have forgotten
 	// it, and 0 if it never existed.
 	Gone struct {

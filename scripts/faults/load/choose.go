@@ -15,6 +15,8 @@ type chooser struct {
 	nextPairTotal, pairStep int32
 	// leftGeneration is the last generation of PairLeft seen.
 	leftGeneration int32
+	// numbered is set if the nodes support ids.
+	numbered bool
 }
 
 func (c *chooser) host() int8 {
@@ -127,6 +129,7 @@ func (c *chooser) write() *check.Op {
 		o.Args.Provider = c.host()
 		o.Args.Parent = c.parent()
 		o.Args.Total = c.total(o.Args.Provider)
+		o.Args.Numbered = c.numbered && check.IsNumbered(int(o.Args.Provider))
 	case n < 86:
 		o.Kind = check.Reshape
 		from := c.varied()

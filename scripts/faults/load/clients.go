@@ -37,6 +37,8 @@ type Config struct {
 	Bulk bool
 	// Claimants adds the clients that wait in the queue. Prepare must have set their limit.
 	Claimants bool
+	// Numbered gives hosts ids when they are created again. It must be as in the state that Prepare returned.
+	Numbered bool
 	// Since is the index at which the history begins, and the minimum index of all session reads.
 	Since    uint64
 	Recorder *Recorder
@@ -47,9 +49,9 @@ type Config struct {
 	Pause *sync.RWMutex
 }
 
-// Prepare creates the initial data and returns its state and index. withLimit sets the claimants' project
-// limit, which the nodes must support.
-func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.State, since uint64, err error) {
+// Prepare creates the initial data and returns its state and index. If all nodes are current, it also sets the
+// claimants' project limit and numbers some inventories.
+func Prepare(ctx context.Context, endpoints []string, current bool) (s check.State, since uint64, err error) {
 	c, err := client.New(endpoints)
 	if err != nil {
 		return s, 0, err
@@ -60,7 +62,7 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 		uuid := check.ProviderUUID(p)
 		t.Ops = append(t.Ops, wire.Op{CreateProvider: &wire.CreateProvider{UUID: uuid, Name: check.ProviderName(p), Parent: parentOf(parent)}})
 		if total > 0 {
-			t.Ops = append(t.Ops, wire.Op{SetInventories: &wire.ChangeInventories{Provider: uuid, Inventories: inventory(total)}})
+			t.Ops = append(t.Ops, wire.Op{SetInventories: &wire.ChangeInventories{Provider: uuid, Inventories: numberedIf(current && check.IsNumbered(p), total)}})
 		}
 	}
 	for p := range check.Providers {
@@ -78,7 +80,7 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 	if _, err := c.Txn(ctx, t); err != nil {
 		return s, 0, fmt.Errorf("create the fixture: %w", err)
 	}
-	if withLimit {
+	if current {
 		if _, err := c.SetLimit(ctx, check.LimitedProject, check.Class, check.ProjectLimit); err != nil {
 			return s, 0, fmt.Errorf("set the limit: %w", err)
 		}
@@ -87,7 +89,7 @@ func Prepare(ctx context.Context, endpoints []string, withLimit bool) (s check.S
 	if err := send(ctx, c, o); err != nil {
 		return s, 0, fmt.Errorf("read the fixture: %w", err)
 	}
-	s.Revision, s.Providers = o.Revision, *o.Providers
+	s.Revision, s.Providers, s.Numbered = o.Revision, *o.Providers, current
 	return s, o.Index, nil
 }
 
@@ -145,7 +147,7 @@ func newWorker(i int, c Config) (*worker, error) {
 		patient:  i%patientEvery == patientEvery-1,
 		interval: time.Duration(c.Clients) * time.Second / time.Duration(c.Rate),
 	}
-	w.choose = chooser{r: w.r, nextPairTotal: int32(1000 + i), pairStep: int32(c.Clients)} //nolint:gosec // small
+	w.choose = chooser{r: w.r, nextPairTotal: int32(1000 + i), pairStep: int32(c.Clients), numbered: c.Numbered} //nolint:gosec // small
 	// Each client starts with a different node.
 	endpoints := append(append([]string{}, c.Endpoints[i%len(c.Endpoints):]...), c.Endpoints[:i%len(c.Endpoints)]...)
 	attempt := attemptTimeout

@@ -43,7 +43,7 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 		create := &wire.CreateProvider{UUID: provider, Name: check.ProviderName(int(a.Provider)), Parent: parentOf(a.Parent)}
 		return c.Txn(ctx, wire.Txn{Ops: []wire.Op{
 			{CreateProvider: create},
-			{SetInventories: &wire.ChangeInventories{Provider: provider, Inventories: inventory(a.Total)}},
+			{SetInventories: &wire.ChangeInventories{Provider: provider, Inventories: numberedIf(a.Numbered, a.Total)}},
 		}})
 	case check.Remove:
 		return c.RemoveProvider(ctx, provider)
@@ -113,6 +113,14 @@ func parentOf(p int8) string {
 
 func inventory(total int32) map[string]wire.Inventory {
 	return map[string]wire.Inventory{check.Class: {Total: int64(total)}}
+}
+
+// numberedIf is like inventory, but can number the units from 1.
+func numberedIf(numbered bool, total int32) map[string]wire.Inventory {
+	if !numbered {
+		return inventory(total)
+	}
+	return map[string]wire.Inventory{check.Class: {IDs: fmt.Sprint("1-", total)}}
 }
 
 func claims(given []check.ConsumerClaim) []wire.ConsumerClaim {
@@ -213,6 +221,9 @@ func recordConsumers(o *check.Op, consumers ...wire.Consumer) error {
 				return &Unexpected{fmt.Sprintf("an allocation of %s: %+v", shown.UUID, a)}
 			}
 			at.Held[i] = check.Amount{Provider: int8(p), Amount: int8(a.Resources[check.Class])} //nolint:gosec // small
+			if ids := a.IDs[check.Class]; ids != nil {
+				o.IDs = append(o.IDs, check.HeldIDs{Consumer: int8(n), Provider: int8(p), IDs: ids}) //nolint:gosec // small
+			}
 		}
 		at.Sort()
 		o.Consumers[n] = at
