@@ -33,14 +33,14 @@ func Certificates(name string, content []byte) ([]*x509.Certificate, error) {
 // KeyPair parses a certificate, followed by any intermediates, and its private key.
 // Both may be in the same file.
 func KeyPair(certName string, cert []byte, keyName string, key []byte) (*tls.Certificate, error) {
-	cert, err := normalizePEM(certName, cert)
+	cert, err := NormalizePEM(certName, cert)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkUnencrypted(keyName, key); err != nil {
 		return nil, err
 	}
-	if key, err = normalizePEM(keyName, key); err != nil {
+	if key, err = NormalizePEM(keyName, key); err != nil {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(cert, key)
@@ -69,8 +69,8 @@ func checkUnencrypted(name string, content []byte) error {
 	return nil
 }
 
-// normalizePEM re-encodes a PEM file in the standard library's format.
-func normalizePEM(name string, content []byte) ([]byte, error) {
+// NormalizePEM re-encodes a PEM file in the standard library's format.
+func NormalizePEM(name string, content []byte) ([]byte, error) {
 	blocks, err := PEM(name, content)
 	var clean []byte
 	for _, b := range blocks {

@@ -8,7 +8,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// NormalizeName maps names that look the same to one string. It ignores Unicode composition,
+// Key maps names that look the same to one string. It ignores case, and all that NormalizeName ignores.
+func Key(name string) string { return strings.ToLower(NormalizeName(name)) }
+
+// NormalizeName returns the plain spelling of a name. It ignores Unicode composition,
 // surrounding white space, and the style of quotes and dashes. It may be used before a command is
 // proposed but never while one is applied, because Unicode tables change between versions.
 func NormalizeName(name string) string {

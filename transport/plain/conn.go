@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"log"
 	"net"
 	"net/http"
@@ -19,6 +20,9 @@ const (
 	readBufferBytes = 4 << 10
 	// maxBodyBytes is the longest body of a plain request.
 	maxBodyBytes = 64 << 10
+	// Limits of discardInput.
+	maxDiscardedBytes = 16 << 20
+	discardTimeout    = 5 * time.Second
 )
 
 // conn is a connection, served by one goroutine.
@@ -85,6 +89,9 @@ func (c *conn) serve() {
 			return
 		}
 		if !c.handle(r, cancel) {
+			if r.ContentLength == invalidLength {
+				discardInput(c.Conn)
+			}
 			return
 		}
 		c.lastUsed, c.reused = time.Now(), true
@@ -205,11 +212,28 @@ func (r *prefixedConn) Read(p []byte) (int, error) {
 // NetConn returns the underlying connection, like tls.Conn.NetConn.
 func (r *prefixedConn) NetConn() net.Conn { return r.Conn }
 
+// CloseWrite is called by net/http after it has rejected a client that is still sending.
+func (r *prefixedConn) CloseWrite() error {
+	discardInput(r.Conn)
+	return nil
+}
+
+// discardInput ends the output, and reads until the client stops sending. Closing a connection
+// with unread data could discard the response. Errors don't matter, since the caller closes c next.
+func discardInput(c net.Conn) {
+	if half, ok := c.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
+	}
+	if c.SetReadDeadline(time.Now().Add(discardTimeout)) == nil {
+		_, _ = io.CopyN(io.Discard, c, maxDiscardedBytes)
+	}
+}
+
 // handle serves a request, cancels its context, and reports whether the connection
 // can be reused.
 func (c *conn) handle(r *http.Request, cancel context.CancelFunc) (reusable bool) {
 	defer cancel()
-	reqBody := &body{c: c, remaining: int(r.ContentLength), cancel: cancel}
+	reqBody := &body{c: c, remaining: max(0, int(r.ContentLength)), cancel: cancel}
 	r.Body = http.NoBody
 	if r.ContentLength > 0 {
 		r.Body = reqBody
@@ -227,9 +251,12 @@ func (c *conn) handle(r *http.Request, cancel context.CancelFunc) (reusable bool
 		reusable = c.watch.disarm(c) && reusable
 	}()
 	c.resp.reset()
+	if r.ContentLength == invalidLength { // nothing shows where the next request begins
+		c.resp.header.Set("Connection", "close")
+	}
 	c.l.server.Handler.ServeHTTP(&c.resp, r)
 	bodyComplete := reqBody.discard() // before the response, which triggers the next request
-	return c.resp.finish() && bodyComplete
+	return c.resp.finish() && bodyComplete && r.ContentLength != invalidLength
 }
 
 func (c *conn) logf(format string, args ...any) {

@@ -10,6 +10,10 @@
 // for good, including that whole request. So net/http handles everything unusual or
 // invalid, as it always does.
 //
+// The exception is a request whose Content-Length is not a number, which an API may have
+// to reject in its own words. The filter sees it with a ContentLength of -1, and must decline
+// it unless the handler rejects it. It has no body, and its connection ends after the response.
+//
 // Guarantees: a handler sees the same request as under net/http, and the client
 // receives the same response. The request's context is canceled when the handler
 // returns, and when the client disconnects during a request that takes longer than

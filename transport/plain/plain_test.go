@@ -61,7 +61,7 @@ func startSimulated(t *testing.T, s *http.Server) (*testServer, func() net.Conn)
 func serveOn(t testing.TB, l net.Listener, plain bool, s *http.Server) *testServer {
 	ts := &testServer{Server: s, addr: l.Addr().String()}
 	if plain {
-		ts.plain = Listen(s, l, 0, func(r *http.Request) bool { return r.URL.Path != "/left" })
+		ts.plain = Listen(s, l, 0, func(r *http.Request) bool { return r.URL.Path != "/left" && r.ContentLength >= 0 })
 		l = ts.plain
 	}
 	s.ConnState = func(_ net.Conn, state http.ConnState) {

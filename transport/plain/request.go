@@ -15,6 +15,9 @@ var methods = map[string]string{
 	http.MethodDelete: http.MethodDelete, http.MethodPatch: http.MethodPatch,
 }
 
+// invalidLength is the ContentLength of a request whose Content-Length is not a number.
+const invalidLength = -1
+
 // parse parses a request header without its final empty line. It returns nil if the
 // request is not plain; net/http then parses it and reports any error.
 func parse(ctx context.Context, header []byte) *http.Request {
@@ -61,14 +64,15 @@ func readHeaders(r *http.Request, s string) bool {
 			continue
 		case "Content-Length":
 			n, err := strconv.ParseUint(value, 10, 31)
-			if err != nil || n > maxBodyBytes || r.Header[name] != nil {
+			if n > maxBodyBytes || r.Header[name] != nil { // n is the maximum if the number is out of range
 				return false
 			}
 			r.ContentLength = int64(n) // parsed as 31 bits
-		case "Connection":
-			if !strings.EqualFold(value, "keep-alive") {
-				return false
+			if err != nil {
+				r.ContentLength = invalidLength
 			}
+		case "Connection":
+			r.Close = r.Close || !strings.EqualFold(value, "keep-alive")
 		case "Transfer-Encoding", "Trailer", "Expect", "Upgrade", "Pragma", "Http2-Settings":
 			return false
 		}
@@ -79,7 +83,7 @@ func readHeaders(r *http.Request, s string) bool {
 		values[0] = value
 		r.Header[name], values = values[:1:1], values[1:]
 	}
-	return r.Host != ""
+	return r.Host != "" && (!r.Close || r.ContentLength == invalidLength)
 }
 
 // isHeaderName, isHeaderValue and isHost are stricter than HTTP; net/http handles

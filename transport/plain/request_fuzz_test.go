@@ -20,6 +20,7 @@ func FuzzParse(f *testing.F) {
 		"POST //a HTTP/1.1\r\nHost: [::1]:80\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n",
 		"GET /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
 		"GET /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\na",
+		"PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: x\r\n\r\na",
 		"GET /a HTTP/1.1\nHost: h\r\nA: b\r\n c\r\n\r\n",
 	} {
 		f.Add([]byte(header))
@@ -35,6 +36,12 @@ func FuzzParse(f *testing.F) {
 		}
 		rest := bufio.NewReaderSize(bytes.NewReader(data), 2*len(data)+16)
 		want, err := http.ReadRequest(rest)
+		if got.ContentLength == invalidLength {
+			if err == nil {
+				t.Fatalf("got an invalid length, but net/http reads %d", want.ContentLength)
+			}
+			return
+		}
 		if err != nil {
 			t.Fatalf("net/http refuses it: %v", err)
 		}

@@ -30,7 +30,7 @@ const (
 	// value is ignored.
 	HeaderTimeout = "Treenode-Timeout"
 	// HeaderNames, set to NamesDistinct, rejects a mutation that introduces a name confusable with an
-	// existing one, such as a name that differs only in Unicode composition, trailing spaces or
+	// existing one, such as a name that differs only in case, Unicode composition, trailing spaces or
 	// typographic quotes. Without the header, only identical names conflict.
 	HeaderNames = "Treenode-Names"
 	// NamesDistinct is the value of HeaderNames.

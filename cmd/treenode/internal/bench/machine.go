@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/host/hardware"
+	"github.com/treenode/treenode/cmd/treenode/internal/host/proc"
 )
 
 // Machine describes the hardware and software that results depend on.
@@ -33,16 +37,8 @@ func ReadMachine(dir, version string) (Machine, error) {
 
 // readField returns the value of the first "name : value" line in a file, or "unknown".
 func readField(path, name string) string {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return "unknown"
-	}
-	for line := range strings.Lines(string(b)) {
-		if key, value, found := strings.Cut(line, ":"); found && strings.TrimSpace(key) == name {
-			return strings.TrimSpace(value)
-		}
-	}
-	return "unknown"
+	text, _ := os.ReadFile(path) // only Linux has it
+	return cmp.Or(proc.Fields(text)[name], "unknown")
 }
 
 func firstLine(path string) string {
@@ -55,10 +51,8 @@ func firstLine(path string) string {
 }
 
 func memory() int64 {
-	var kib int64
-	if n, _ := fmt.Sscanf(readField("/proc/meminfo", "MemTotal"), "%d kB", &kib); n != 1 {
-		return 0
-	}
+	text, _ := os.ReadFile("/proc/meminfo")
+	kib, _ := hardware.ParseMemTotal(text) // 0 if it is unknown
 	return kib << 10
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/proc"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 )
 
@@ -48,20 +49,15 @@ func readProcess(pid int) (osProcess, error) {
 	if err := errors.Join(statErr, statusErr, cgroupErr); err != nil {
 		return osProcess{}, err
 	}
-	// Fields are counted from the end of the name, which can hold any character.
-	const stateField, parentField, sessionField, threadsField, startField = 0, 1, 3, 17, 19
-	begin, end := strings.IndexByte(string(stat), '('), strings.LastIndexByte(string(stat), ')')
-	fields := strings.Fields(string(stat[end+1:]))
-	if begin < 0 || end < begin || len(fields) <= startField {
+	s, ok := proc.ParseStat(stat)
+	if !ok {
 		return osProcess{}, fmt.Errorf("cannot parse the state of process %d", pid)
 	}
-	p := osProcess{
-		identity: identity{pid: pid}, name: string(stat[begin+1 : end]), exited: fields[stateField] == "Z" && fields[threadsField] == "1",
-		uids: strings.Fields(lineAfter(status, "Uid:")), namespaced: len(strings.Fields(lineAfter(status, "NSpid:"))) > 1,
-		cgroup: lineAfter(cgroups, "0::"), leadsSession: fields[sessionField] == strconv.Itoa(pid),
-	}
-	_, err = fmt.Sscan(fields[parentField]+" "+fields[startField], &p.parent, &p.started)
-	return p, err
+	fields := proc.Fields(status)
+	return osProcess{
+		identity: identity{pid, s.Started}, parent: s.Parent, name: s.Name, exited: s.Exited, leadsSession: s.Session == pid,
+		uids: strings.Fields(fields["Uid"]), namespaced: len(strings.Fields(fields["NSpid"])) > 1, cgroup: lineAfter(cgroups, "0::"),
+	}, nil
 }
 
 // lineAfter returns the rest of the first line that has a prefix.

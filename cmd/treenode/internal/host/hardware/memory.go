@@ -41,16 +41,16 @@ func (r *scanner) memTotal(file string) (int64, *FileError) {
 	if err != nil {
 		return 0, err
 	}
-	total, parseErr := parseMemTotal(data)
+	total, parseErr := ParseMemTotal(data)
 	if parseErr != nil {
 		return 0, fileError(file, parseErr)
 	}
 	return total, nil
 }
 
-// parseMemTotal returns MemTotal, in kB, from /proc/meminfo or from a NUMA node's
+// ParseMemTotal returns MemTotal, in kB, from /proc/meminfo or from a NUMA node's
 // meminfo, whose lines start with "Node <number>".
-func parseMemTotal(data []byte) (int64, error) {
+func ParseMemTotal(data []byte) (int64, error) {
 	for line := range strings.Lines(string(data)) {
 		fields := strings.Fields(line)
 		if len(fields) > 2 && fields[0] == "Node" {

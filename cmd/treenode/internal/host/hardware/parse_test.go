@@ -66,15 +66,15 @@ func TestParseMemTotal(t *testing.T) {
 		{"Node 0 MemTotal:        6121676 kB\n", 6121676},
 		{"Node 12 MemUsed: 3 kB\nNode 12 MemTotal: 0 kB\n", 0},
 	} {
-		if got, err := parseMemTotal([]byte(c.text)); err != nil || got != c.want {
-			t.Errorf("parseMemTotal(%q) = %d, %v; want %d", c.text, got, err, c.want)
+		if got, err := ParseMemTotal([]byte(c.text)); err != nil || got != c.want {
+			t.Errorf("ParseMemTotal(%q) = %d, %v; want %d", c.text, got, err, c.want)
 		}
 	}
 	for _, text := range []string{
 		"", "MemFree: 1 kB", "MemTotal:", "MemTotal: 5", "MemTotal: 5 MB", "MemTotal: -5 kB", "MemTotal: x kB",
 		"MemTotal: 99999999999999 kB", "MemTotal: 99999999999999999999 kB", "Node MemTotal: 5 kB", "MemTotal: 5 kB more",
 	} {
-		if got, err := parseMemTotal([]byte(text)); err == nil {
+		if got, err := ParseMemTotal([]byte(text)); err == nil {
 			t.Errorf("%q gives %d and no error", text, got)
 		}
 	}
@@ -85,14 +85,14 @@ func FuzzParseMemTotal(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		total, err := parseMemTotal(data)
+		total, err := ParseMemTotal(data)
 		if err != nil {
 			return
 		}
 		if total < 0 || total > maxMemoryKB {
 			t.Fatalf("%q gives %d kB", data, total)
 		}
-		if again, err := parseMemTotal(fmt.Appendf(nil, "MemTotal: %d kB", total)); err != nil || again != total {
+		if again, err := ParseMemTotal(fmt.Appendf(nil, "MemTotal: %d kB", total)); err != nil || again != total {
 			t.Fatalf("%d kB read again is %d, %v", total, again, err)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/proc"
 	"github.com/treenode/treenode/internal/gpu"
 )
 
@@ -27,15 +28,11 @@ const (
 // processStatus returns the fields of /proc/PID/status, or nil if the process has
 // exited or is hidden.
 func (r Root) processStatus(pid int) map[string]string {
-	text, err := r.text(fmt.Sprintf("/proc/%d/status", pid))
+	text, err := r.read(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil && r != "/" { // nvidia-smi reports the processes of the real machine
 		return Root("/").processStatus(pid)
 	}
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		key, value, _ := strings.Cut(line, ":")
-		fields[key] = strings.TrimSpace(value)
-	}
+	fields := proc.Fields(text)
 	// A zombie with other threads left may still hold its GPU.
 	exited := strings.HasPrefix(fields["State"], "Z") && fields["Threads"] == "1"
 	if err != nil || exited {
@@ -160,21 +157,17 @@ func (r Root) Process(pid int) (Process, bool) {
 
 // Started returns when a process started, or the zero time if that is unknown.
 func (r Root) Started(pid int) time.Time {
-	stat, err := r.text(fmt.Sprintf("/proc/%d/stat", pid))
+	text, err := r.read(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil && r != "/" { // as in processStatus
 		return Root("/").Started(pid)
 	}
-	// The start is field 22. Field 2 is the name, in parentheses, and can hold any character.
-	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
+	stat, ok := proc.ParseStat(text)
 	uptime, _ := r.text("/proc/uptime")
-	var ticks int64
 	var seconds float64
-	if len(fields) < 20 {
-		return time.Time{}
-	} else if _, err := fmt.Sscan(fields[19]+" "+uptime, &ticks, &seconds); err != nil {
+	if _, err := fmt.Sscan(uptime, &seconds); !ok || err != nil {
 		return time.Time{}
 	}
-	return time.Now().Add(time.Duration(ticks)*clockTick - time.Duration(seconds*float64(time.Second)))
+	return time.Now().Add(time.Duration(stat.Started)*clockTick - time.Duration(seconds*float64(time.Second))) //nolint:gosec // ticks since the boot are far from overflowing
 }
 
 // HasArgument reports whether a process has the given argument.

@@ -18,7 +18,7 @@ func TestStatIsParsedWhateverTheName(t *testing.T) {
 		"python": "python", "": "", "two words": "two words", "(sd-pam)": "(sd-pam)", "train (1).sh": "train (1).sh",
 		") Z 1 1 1": ") Z 1 1 1", "((": "((", "a\nb\x1b": "a?b?",
 	} {
-		want := process{pid: 70, parent: 60, started: "12345", name: shown, state: 'S', ignored: 4096, caught: 16386}
+		want := process{pid: 70, parent: 60, started: 12345, name: shown, state: 'S', ignored: 4096, caught: 16386}
 		if got, ok := parseStat(70, []byte(statLine(name, 'S', 62, 0, 1))); !ok || got != want {
 			t.Errorf("%q: got %+v, %t; want %+v", name, got, ok, want)
 		}

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -138,7 +139,7 @@ func TestProcessWithAReusedPIDIsNotSignaled(t *testing.T) {
 	p := startTarget(t, nil, nil)
 	p.parent = 0 // the PID of a child cannot be reused
 	predecessor := p
-	predecessor.started = "0"
+	predecessor.started = 0
 	if err := predecessor.signal(syscall.SIGTERM); err == nil || predecessor.isAlive() {
 		t.Errorf("got the error %v and alive = %t, want an error and false", err, predecessor.isAlive())
 	}

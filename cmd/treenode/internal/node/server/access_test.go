@@ -107,7 +107,7 @@ func (c caller) expectOnAllPaths(t *testing.T, remedy string, s *Server, host st
 		c.expect(t, "", addr, "GET /readyz", host, connection)
 	}
 	c.expect(t, remedy, s.pprof.Addr, "GET /debug/pprof/cmdline", host)
-	// Package bareanswer passes this request on by itself.
+	// Package plain passes this request on, although net/http would reject it.
 	if status, body := c.send(t, addr, "GET /resource_providers", host, "Content-Length: x"); status != http.StatusBadRequest {
 		t.Errorf("an invalid length: got %d %q, want 400", status, body)
 	}

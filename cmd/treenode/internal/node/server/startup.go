@@ -43,17 +43,10 @@ func (o *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// badLengthHandler delegates to the APIs, and returns nil during startup.
-func (o *startupHandler) badLengthHandler(r *http.Request) http.Handler {
-	if h := o.apis.Load(); h != nil {
-		return h.badLengthHandler(r)
-	}
-	return nil
-}
-
 // allowsFastPath reports whether package plain may serve r, that is, whether r's
-// handler needs no feature that only net/http has.
+// handler needs no feature that only net/http has. Only the Placement API rejects an
+// invalid Content-Length itself.
 func (o *startupHandler) allowsFastPath(r *http.Request) bool {
 	path := normalizePath(r).URL.Path
-	return o.apis.Load() != nil && (api.Plain(path) || !api.Serves(path)) && !strings.HasPrefix(path, ui.Path)
+	return o.apis.Load() != nil && (api.Plain(path) && r.ContentLength >= 0 || !api.Serves(path)) && !strings.HasPrefix(path, ui.Path)
 }

@@ -1,0 +1,47 @@
+package api
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestNamesThatDifferOnlyInCase(t *testing.T) {
+	s := newTestServer(t, newNode(), Config{})
+	aggregate := func(n int, name string) string {
+		return fmt.Sprintf(`{"name_aggregate":{"aggregate":"c0ffee00-0000-4000-8000-00000000000%d","name":%q}}`, n, name)
+	}
+	provider := func(name string) string { return fmt.Sprintf(`{"create_provider":{"name":%q}}`, name) }
+	for _, step := range []struct {
+		name, mode, ops, refusal string
+	}{
+		{"first names", wire.NamesDistinct, aggregate(1, "labs") + "," + provider("gpu-1"), ""},
+		{"an aggregate", wire.NamesDistinct, aggregate(2, "LABS"), "upper and lower case"},
+		{"a provider", wire.NamesDistinct, provider("GPU-1"), "upper and lower case"},
+		{"two new names", wire.NamesDistinct, provider("Äb") + "," + provider("äB"), "look the same"},
+		{"another kind", wire.NamesDistinct, provider("LABS"), ""},
+		{"a change of case", wire.NamesDistinct, aggregate(1, "Labs") + `,{"rename_provider":{"provider":"gpu-1","name":"GPU-1"}}`, ""},
+		{"without the header", "", aggregate(2, "LABS"), ""},
+		{"stored look-alikes", wire.NamesDistinct, aggregate(1, "Labs") + "," + aggregate(2, "LABS"), ""},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/v1/txn", strings.NewReader(`{"ops":[`+step.ops+`]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set(wire.HeaderNames, step.mode)
+		resp, err := s.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if accepted := resp.StatusCode == http.StatusOK; err != nil || accepted != (step.refusal == "") || !strings.Contains(string(body), step.refusal) {
+			t.Errorf("%s: got %d %s, %v; want the refusal %q", step.name, resp.StatusCode, body, err, step.refusal)
+		}
+	}
+}
