@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -42,10 +43,8 @@ func withMachineLogin(ctx context.Context, o *claimFlags, waitGiven bool) (conte
 		case !setup.AgentInstalled() || time.Since(start) >= limit:
 			return ctx, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, clusterPollInterval) {
 			return ctx, context.Cause(ctx)
-		case <-time.After(clusterPollInterval):
 		}
 	}
 }

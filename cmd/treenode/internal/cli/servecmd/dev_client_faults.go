@@ -12,6 +12,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -58,7 +59,7 @@ func (r *faultRun) takeLeases(ctx context.Context) error {
 			r.logf("release %s", phrase.Count(released, "leased claim"))
 			return r.rest(ctx, clientFaultDelay)
 		}
-		sleep(ctx, faultPollInterval) // the next read fails if ctx is done
+		sleep.For(ctx, faultPollInterval) // the next read fails if ctx is done
 	}
 	r.logf("no leased claims to release")
 	return nil
@@ -104,7 +105,7 @@ func (r *faultRun) loseMajority(ctx context.Context) error {
 	}
 	r.injected++
 	r.logf("pause all followers of %s: no majority for %v", leader.ID, outageDuration)
-	sleep(ctx, outageDuration)
+	sleep.For(ctx, outageDuration)
 	_, _, err = r.revive(ctx) // continues the followers even if ctx is done
 	return err
 }

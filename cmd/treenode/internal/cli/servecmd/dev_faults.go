@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 const (
@@ -140,7 +141,7 @@ func (r *faultRun) rest(ctx context.Context, d time.Duration) error {
 		if r.detectFirstWrite(ctx, term) {
 			end = time.Now().Add(faultInterval)
 		}
-		if !sleep(ctx, min(faultPollInterval, time.Until(end))) {
+		if !sleep.For(ctx, min(faultPollInterval, time.Until(end))) {
 			return ctx.Err()
 		}
 	}
@@ -191,7 +192,7 @@ func (r *faultRun) inject(ctx context.Context, f fault) error {
 	}
 	r.injected++
 	r.logf("%s %s, %s", f.name, node.ID, role)
-	sleep(ctx, faultDuration)
+	sleep.For(ctx, faultDuration)
 
 	if f.signal == syscall.SIGSTOP {
 		err = node.Signal(syscall.SIGCONT)
@@ -235,7 +236,7 @@ func (r *faultRun) revive(ctx context.Context) (leader *local.Node, term uint64,
 			}
 		}
 		leader, term, err = r.agreedLeader(ctx)
-		if err == nil || !sleep(ctx, devPollInterval) {
+		if err == nil || !sleep.For(ctx, devPollInterval) {
 			return leader, term, err
 		}
 	}
@@ -267,14 +268,4 @@ func (r *faultRun) agreedLeader(ctx context.Context) (leader *local.Node, term u
 
 func (r *faultRun) logf(format string, args ...any) {
 	render.Linef(r.stderr, "dev: %4.1fs  %s", time.Since(r.started).Seconds(), fmt.Sprintf(format, args...))
-}
-
-// sleep waits for d, and reports false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/internal/phrase"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -41,7 +42,7 @@ func cancelSubmittedJobs(ctx context.Context, c *client.Client, stderr io.Writer
 	render.Linef(stderr, "dev: canceling %s", phrase.Count(len(left.Jobs), "submitted job"))
 	_, err = c.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: left})
 	for err == nil && slices.ContainsFunc(list.Jobs, isLeft) {
-		sleep(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 		list, err = c.Jobs(ctx, client.JobQuery{JobSelection: left})
 	}
 	if err != nil {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/local"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // crashList records the nodes that have failed by themselves, so that their logs are kept.
@@ -59,9 +59,7 @@ func superviseNodes(ctx context.Context, cluster *local.Cluster, crashes *crashL
 			crashes.check(n)
 			render.Linef(stderr, "dev: %s exited (%s); the others keep running. Restarting it in %v", n.ID, n.Exit(), devRestartDelay)
 			go func() {
-				select {
-				case <-time.After(devRestartDelay):
-				case <-ctx.Done():
+				if !sleep.For(ctx, devRestartDelay) {
 					return
 				}
 				if err := n.Start(); err != nil {

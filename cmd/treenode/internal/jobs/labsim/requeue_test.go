@@ -17,6 +17,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -172,7 +173,7 @@ func (p *part) Run(command process.Command, control process.Control) (result pro
 	case <-p.sigterm:
 		result, interruption = process.Result{Cause: process.Exited, Terminated: true}, countAfterShutdown
 	case stop := <-control.Stops:
-		lifecycle.Pause(p.ctx, stop.Grace)
+		sleep.For(p.ctx, stop.Grace)
 		result = stop.Result
 		interruption = map[process.Cause]string{process.Expired: countAfterLimit, process.Canceled: countAfterDrain, process.Lost: countAfterLoss}[result.Cause]
 	case <-p.ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -60,7 +61,7 @@ func (r *runner) announce(ctx context.Context, held *client.Held) {
 	withdrawal.Withdrawn = true
 	var sent time.Time
 	wasPending, wasOver := false, false
-	for running := true; running; running = Pause(ctx, graceInterval) {
+	for running := true; running; running = sleep.For(ctx, graceInterval) {
 		in, pending := r.pendingStop(held)
 		changed := pending != wasPending || (pending && in == 0 && !wasOver)
 		if !changed && time.Since(sent) < announceInterval {

@@ -10,6 +10,7 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -175,7 +176,7 @@ func (r *runner) outlastRejection(ctx context.Context, err error) error {
 	}
 	wait, cancel := r.waitContext(ctx)
 	defer cancel()
-	Pause(wait, backoff(q.rejected))
+	sleep.For(wait, backoff(q.rejected))
 	return context.Cause(ctx)
 }
 
@@ -268,7 +269,7 @@ func (r *runner) revoke(ctx context.Context, offer client.Offer, declined bool) 
 		cancel()
 		awaitsToken := client.CodeOf(err) == wire.CodeUnauthenticated && !r.FixedToken
 		givesUp := declined && r.remainingWait() == 0
-		if !(isOutage(err) || awaitsToken) || givesUp || !Pause(ctx, minBackoff) {
+		if !(isOutage(err) || awaitsToken) || givesUp || !sleep.For(ctx, minBackoff) {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/gpuenv"
+	"github.com/treenode/treenode/internal/sleep"
 )
 
 // This file checks the claimed GPUs just before the command starts, and names them in its
@@ -59,7 +60,7 @@ func (r *runner) checkGPUs(ctx context.Context, gpus []gpuenv.GPU) ([]gpuenv.GPU
 			timeout = maxFreeMemoryTimeout
 		}
 		full := slices.ContainsFunc(checked, func(g gpuenv.GPU) bool { return g.Full })
-		if !full || time.Since(start) >= timeout || !Pause(ctx, freeMemoryInterval) {
+		if !full || time.Since(start) >= timeout || !sleep.For(ctx, freeMemoryInterval) {
 			return checked, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/host/gpuenv"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/jobid"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -152,7 +153,7 @@ func (r *runner) watchRefused(ctx context.Context, retry func()) (stop func()) {
 	go func() {
 		defer close(done)
 		q, checked := &r.queue, time.Now()
-		for len(q.refused) > 0 && Pause(ctx, lockProbeInterval) {
+		for len(q.refused) > 0 && sleep.For(ctx, lockProbeInterval) {
 			free := r.freeLocks()
 			if newest := q.refused[len(q.refused)-1]; time.Since(checked) >= backoff(newest.at) {
 				free, checked = append(free, r.freeGPUs(ctx)...), time.Now()
