@@ -214,3 +214,12 @@ func TestIndexChangesNoCandidate(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestConditionsAreLimited(t *testing.T) {
+	for n, wantValid := range map[int]bool{maxConditions: true, maxConditions + 1: false} {
+		r := onMachine(Group{Resources: []Resource{anAddress}, Required: slices.Repeat([][]string{{"CUSTOM_A"}}, n)})
+		if err := r.check(); (err == nil) != wantValid {
+			t.Errorf("%d conditions: got %v, want valid = %t", n, err, wantValid)
+		}
+	}
+}

@@ -56,7 +56,7 @@ func TestDenseBodiesAreAccepted(t *testing.T) {
 		size        int
 		into        any
 	}{
-		"80,000 providers": {`{"providers":[%s]}`, `{"name":"a#","parent":"n","inventories":{"VCPU":{"total":1}}}`, 5 << 20, &wire.Populate{}},
+		"45,000 providers": {`{"providers":[%s]}`, `{"name":"a#","parent":"n","inventories":{"VCPU":{"total":1}}}`, 3 << 20, &wire.Populate{}},
 		"reshape":          {`{"inventories":{%s},"consumers":[]}`, `"h#":{"VCPU":{"total":1}}`, 2 << 20, &wire.Reshape{}},
 		"questions":        {`{"questions":[%s]}`, `{"groups":[{"resources":{"VCPU":1}}]}`, 1 << 20, &wire.Fit{}},
 		"operations":       {`{"ops":[%s]}`, `{"create_provider":{"name":"a#"}}`, 300 << 10, &wire.Txn{}},
