@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -28,20 +27,9 @@ func TestNamesThatDifferOnlyInCase(t *testing.T) {
 		{"without the header", "", aggregate(2, "LABS"), ""},
 		{"stored look-alikes", wire.NamesDistinct, aggregate(1, "Labs") + "," + aggregate(2, "LABS"), ""},
 	} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/v1/txn", strings.NewReader(`{"ops":[`+step.ops+`]}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Content-Type", "application/json")
-		r.Header.Set(wire.HeaderNames, step.mode)
-		resp, err := s.Client().Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if accepted := resp.StatusCode == http.StatusOK; err != nil || accepted != (step.refusal == "") || !strings.Contains(string(body), step.refusal) {
-			t.Errorf("%s: got %d %s, %v; want the refusal %q", step.name, resp.StatusCode, body, err, step.refusal)
+		status, body := doRequest(t, s, http.MethodPost, "/v1/txn", `{"ops":[`+step.ops+`]}`, wire.HeaderNames, step.mode)
+		if accepted := status == http.StatusOK; accepted != (step.refusal == "") || !strings.Contains(body, step.refusal) {
+			t.Errorf("%s: got %d %s, want the refusal %q", step.name, status, body, step.refusal)
 		}
 	}
 }
