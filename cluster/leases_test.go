@@ -2,13 +2,11 @@ package cluster_test
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -19,12 +17,6 @@ func TestLeasesAndHeartbeatsReachTheLeader(t *testing.T) {
 		leader := leaderAmong(t, nodes)
 		followers := without(nodes, leader)
 		first := &testNode{t: t, Node: followers[0].Node()}
-		await(t, "claims get holders", func(context.Context) error {
-			if level := first.LevelReached(); level < fsm.LevelJobs {
-				return fmt.Errorf("the log has level %d", level)
-			}
-			return nil
-		})
 		live, dead := id(1), id(2)
 		first.propose(command(t,
 			tree.CreateProvider{UUID: live, Name: "live"}, tree.CreateProvider{UUID: dead, Name: "dead"},

@@ -59,7 +59,7 @@ func (a *fakeCluster) call(ctx context.Context, addr string, _ peer.Verb, body [
 	return nil, &peer.CallError{Addr: addr, Err: errors.New("it is away")}
 }
 
-func (a *fakeCluster) write(_ context.Context, _ int, entry func(tree.Time) []byte) (uint64, error) {
+func (a *fakeCluster) write(entry func(tree.Time) []byte) (uint64, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.index++

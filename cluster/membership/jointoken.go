@@ -185,7 +185,7 @@ func (m *Membership) changeJoinToken(ctx context.Context, r joinTokenRequest) (J
 	if _, found := m.Replica.View().JoinToken(r.Token.ID); !found && r.Op == fsm.JoinTokenRevoke {
 		return JoinToken{}, errs.New(errs.MemberNotFound, nil, "there is no join token %q", r.Token.ID)
 	}
-	v, err := m.proposeJoinToken(ctx, r)
+	v, err := m.proposeJoinToken(r)
 	if err != nil || r.Op != fsm.JoinTokenMake {
 		return JoinToken{}, err
 	}
@@ -202,8 +202,8 @@ func createdJoinToken(v *fsm.View, id string) (JoinToken, error) {
 
 // proposeJoinToken commits a token change and returns the resulting state. The
 // caller must hold the gate's lock.
-func (m *Membership) proposeJoinToken(ctx context.Context, r joinTokenRequest) (*fsm.View, error) {
-	_, err := m.Gate.WriteLocked(ctx, fsm.LevelJoinTokens, func(at tree.Time) []byte {
+func (m *Membership) proposeJoinToken(r joinTokenRequest) (*fsm.View, error) {
+	_, err := m.Gate.WriteLocked(func(at tree.Time) []byte {
 		r.Token.Expires = at + tree.Time(r.Life.Microseconds())
 		return fsm.EncodeJoinToken(at, fsm.JoinTokenChange{Op: r.Op, Token: r.Token})
 	})
@@ -220,14 +220,14 @@ const rejoinTTL = 24 * time.Hour
 // is about to be removed and added again, and leadership may change in between. If
 // that happens and the exemption could not be committed, the node needs a token.
 // The caller must be the leader and hold the gate's lock.
-func (m *Membership) allowRejoin(ctx context.Context, node string) {
+func (m *Membership) allowRejoin(node string) {
 	if !m.RequireJoinToken || m.hasExemption(fsm.ReturnID(node)) {
 		return
 	}
 	var hash [sha256.Size]byte
 	_, err := rand.Read(hash[:]) // a hash with no known secret
 	if err == nil {
-		_, err = m.proposeJoinToken(ctx, joinTokenRequest{
+		_, err = m.proposeJoinToken(joinTokenRequest{
 			Op: fsm.JoinTokenMake, Life: rejoinTTL, Token: fsm.JoinToken{ID: fsm.ReturnID(node), Hash: hash, Node: node},
 		})
 	}
@@ -247,7 +247,7 @@ func (m *Membership) hasExemption(id string) bool {
 // useJoinToken validates a joining server's token and marks it as used. The error
 // explains why the server may not join. The caller must be the leader and hold the
 // gate's lock.
-func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) error {
+func (m *Membership) useJoinToken(raftID, text string) error {
 	node := peer.NodeOf(raftID)
 	if text == "" {
 		return errs.New(errs.Forbidden, nil, "node %s is new to this cluster and has no join token: create one with \"treenode cluster token new\"", node)
@@ -275,7 +275,7 @@ func (m *Membership) useJoinToken(ctx context.Context, raftID, text string) erro
 	case t.UsedBy == raftID:
 		return nil
 	}
-	v, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenUse, Token: fsm.JoinToken{ID: id, Hash: hash, Node: node, UsedBy: raftID}})
+	v, err := m.proposeJoinToken(joinTokenRequest{Op: fsm.JoinTokenUse, Token: fsm.JoinToken{ID: id, Hash: hash, Node: node, UsedBy: raftID}})
 	if err != nil {
 		return err
 	}

@@ -137,13 +137,13 @@ func TestOnlyTheSameServerMayRepeatItsToken(t *testing.T) {
 	t.Parallel()
 	_, m := newLeader(t, "n1")
 	_, token, err := m.MakeJoinToken(t.Context(), "n2", time.Hour)
-	if err := errors.Join(err, m.useJoinToken(t.Context(), "n2@a", token)); err != nil {
+	if err := errors.Join(err, m.useJoinToken("n2@a", token)); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.useJoinToken(t.Context(), "n2@a", token); err != nil {
+	if err := m.useJoinToken("n2@a", token); err != nil {
 		t.Errorf("the same server: got %v, want nil", err)
 	}
-	if err := m.useJoinToken(t.Context(), "n2@b", token); errs.CodeIn(err) != errs.Forbidden {
+	if err := m.useJoinToken("n2@b", token); errs.CodeIn(err) != errs.Forbidden {
 		t.Errorf("another server of the node: got %v, want the code %s", err, errs.Forbidden)
 	}
 }
@@ -160,7 +160,7 @@ func TestTokenMustMatch(t *testing.T) {
 		t.Errorf("a second token with the same ID: got %v, want the code %s", err, errs.Invalid)
 	}
 	for _, c := range [][2]string{{"n2@a", otherSecret}, {"n3@a", token}, {"n2@a", "malformed"}} {
-		if err := m.useJoinToken(t.Context(), c[0], c[1]); errs.CodeIn(err) != errs.Forbidden {
+		if err := m.useJoinToken(c[0], c[1]); errs.CodeIn(err) != errs.Forbidden {
 			t.Errorf("%s with the token %s: got %v, want the code %s", c[0], c[1], err, errs.Forbidden)
 		}
 	}
@@ -181,7 +181,7 @@ func TestRemovalRevokesTokenOfJoiningServer(t *testing.T) {
 		requests = append(requests, j)
 	}
 	for _, j := range requests {
-		if err := errors.Join(m.useJoinToken(t.Context(), j.RaftID, j.Token), m.RemoveMember(t.Context(), peer.NodeOf(j.RaftID))); err != nil {
+		if err := errors.Join(m.useJoinToken(j.RaftID, j.Token), m.RemoveMember(t.Context(), peer.NodeOf(j.RaftID))); err != nil {
 			t.Fatal(err)
 		}
 		if err := w.join(t, m, j); errs.CodeIn(err) != errs.Forbidden {

@@ -35,7 +35,7 @@ type site struct {
 }
 
 // withSite runs test on a new cluster in virtual time.
-func withSite(t *testing.T, name string, size, level int, test func(s *site)) {
+func withSite(t *testing.T, name string, size int, test func(s *site)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		dir := dataDir(t)
@@ -43,7 +43,7 @@ func withSite(t *testing.T, name string, size, level int, test func(s *site)) {
 			s := &site{history: newHistory(t, 1, dir)}
 			s.random, s.nodes = s.history.random(400), s.nodes[:size]
 			for _, n := range s.nodes {
-				n.config.BootstrapExpect, n.config.Join, n.config.Level = size, s.addresses(), level
+				n.config.BootstrapExpect, n.config.Join = size, s.addresses()
 				n.config.RaftLog, n.config.SnapshotThreshold, n.config.TrailingLogs, n.config.CheckpointInterval = logstore.EngineBolt, 0, 0, 0
 				n.config.Clock = func() time.Time { return s.trueTime().Add(time.Duration(s.wrong.Load())) }
 			}
@@ -164,7 +164,7 @@ func TestWrongClockAtBoot(t *testing.T) {
 		size  int
 		wrong time.Duration
 	}{{1, 30 * time.Second}, {1, 8 * time.Hour}, {1, 3650 * day}, {1, -8 * time.Hour}, {1, -3650 * day}, {3, 40 * day}, {3, -40 * day}} {
-		withSite(t, fmt.Sprintf("%d nodes, %v", c.size, c.wrong), c.size, 0, func(s *site) {
+		withSite(t, fmt.Sprintf("%d nodes, %v", c.size, c.wrong), c.size, func(s *site) {
 			hours, month, extended := s.claim("hours", 4*time.Hour), s.claim("month", 30*day), s.claim("extended", 4*time.Hour)
 			s.boot(time.Hour, c.wrong)
 			during := s.claim("during", 10*time.Minute)
@@ -195,7 +195,7 @@ func TestWrongClockAtBoot(t *testing.T) {
 
 func TestClockErrors(t *testing.T) {
 	for name, second := range map[string]time.Duration{"still wrong": 8 * time.Hour, "right": 0} {
-		withSite(t, "second boot with a clock that is "+name, 1, 0, func(s *site) {
+		withSite(t, "second boot with a clock that is "+name, 1, func(s *site) {
 			before := s.claim("before", 4*time.Hour)
 			s.boot(0, 8*time.Hour)
 			time.Sleep(time.Minute)
@@ -208,7 +208,7 @@ func TestClockErrors(t *testing.T) {
 			s.wantRemaining(before, during)
 		})
 	}
-	withSite(t, "new leader before the correction", 3, 0, func(s *site) {
+	withSite(t, "new leader before the correction", 3, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		s.boot(0, 8*time.Hour)
 		time.Sleep(2 * time.Second)
@@ -219,7 +219,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(before)
 	})
-	withSite(t, "long time switched off", 1, 0, func(s *site) {
+	withSite(t, "long time switched off", 1, func(s *site) {
 		over, month := s.claim("over", 4*time.Hour), s.claim("month", 30*day)
 		s.boot(day, 0)
 		s.wantOffset(0)
@@ -231,7 +231,7 @@ func TestClockErrors(t *testing.T) {
 		}
 		s.wantRemaining(month)
 	})
-	withSite(t, "claim that looks almost over", 1, 0, func(s *site) {
+	withSite(t, "claim that looks almost over", 1, func(s *site) {
 		almost := s.claim("almost", 8*time.Hour+150*time.Second)
 		s.boot(0, 8*time.Hour)
 		time.Sleep(4 * time.Minute)
@@ -239,7 +239,7 @@ func TestClockErrors(t *testing.T) {
 		time.Sleep(correctionTime)
 		s.wantRemaining(almost)
 	})
-	withSite(t, "orderly restart to set the clock", 1, 0, func(s *site) {
+	withSite(t, "orderly restart to set the clock", 1, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		for range 8 { // enough log for a snapshot at shutdown
 			s.propose(slices.Repeat([]tree.Op{tree.SetDetails{Consumer: before.consumer, Details: tree.Details{Command: strings.Repeat("x", 250)}}}, 600)...)
@@ -251,7 +251,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(before)
 	})
-	withSite(t, "stop in the middle of the correction", 1, 0, func(s *site) {
+	withSite(t, "stop in the middle of the correction", 1, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		s.boot(0, 8*time.Hour)
 		s.setError(0)
@@ -268,7 +268,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(before, s.claim("after", time.Hour))
 	})
-	withSite(t, "error of ten minutes", 1, 0, func(s *site) {
+	withSite(t, "error of ten minutes", 1, func(s *site) {
 		lost, month := s.claim("lost", 4*time.Hour), s.claim("month", 30*day)
 		s.boot(0, 8*time.Hour)
 		time.Sleep(10 * time.Minute)
@@ -280,17 +280,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(month)
 	})
-	withSite(t, "format level 8", 1, fsm.LevelOwnHolds, func(s *site) {
-		s.boot(0, 8*time.Hour)
-		s.setError(0)
-		time.Sleep(correctionTime)
-		s.wantTrueDuration()
-		s.wantOffset(8 * time.Hour)
-		if got := *s.node().Status().TimeOffset; (got - 8*time.Hour).Abs() > endSlack {
-			s.t.Errorf("the status reports an offset of %v, want 8h", got)
-		}
-	})
-	withSite(t, "clock falls behind the time before the boot", 1, 0, func(s *site) {
+	withSite(t, "clock falls behind the time before the boot", 1, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		s.boot(time.Hour, 0)
 		s.setError(-8 * time.Hour)
@@ -299,7 +289,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(before)
 	})
-	withSite(t, "clock jumps ahead while running", 1, 0, func(s *site) {
+	withSite(t, "clock jumps ahead while running", 1, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		s.setError(8 * time.Hour)
 		time.Sleep(correctionTime)
@@ -313,7 +303,7 @@ func TestClockErrors(t *testing.T) {
 		s.wantOffset(0)
 		s.wantRemaining(before)
 	})
-	withSite(t, "job at its user's limit", 1, 0, func(s *site) {
+	withSite(t, "job at its user's limit", 1, func(s *site) {
 		job := s.claim("job", time.Hour)
 		s.propose(tree.SetHold{Consumer: job.consumer, For: time.Hour.Microseconds(), Lease: 600}, tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 3601})
 		s.boot(0, 8*time.Hour)
