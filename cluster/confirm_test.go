@@ -19,7 +19,6 @@ import (
 func startWithLastingLeader(t *testing.T) (nodes []*testNode, leader *testNode) {
 	t.Helper()
 	nodes = start(t, 3, nil)
-	awaitOwnHolds(t, nodes)
 	leader = nodes[0]
 	leader.leadWithLongLease()
 	awaitQueue(t, nodes)

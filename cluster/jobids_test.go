@@ -38,7 +38,6 @@ func TestJobIDIsItsOwners(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		const running, waiting, unused = "0000000a", "0000000b", "0000000c"
 		nodes := start(t, 3, nil)
-		awaitOwnHolds(t, nodes)
 		createHosts(t, nodes[0], 1, 2)
 		whole := claimOfJob(plainUser, running, "host-0")
 		whole.Allocations[0].Amount = 2
@@ -83,7 +82,6 @@ func TestJobIDIsItsOwners(t *testing.T) {
 func TestWaitingJobMayChangeItsUser(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := start(t, 3, nil)
-		awaitOwnHolds(t, nodes)
 		createHosts(t, nodes[0], 1, 1)
 		nodes[0].choose(vcpuQuestion(t, 1, 1))
 		poll := func(user cluster.Origin, ticket string) (*cluster.Waiting, error) {

@@ -82,7 +82,6 @@ func TestOnlyReportedJobResumesPastObstacles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				nodes := start(t, 3, nil)
-				awaitOwnHolds(t, nodes)
 				createHosts(t, nodes[0], 1, 2)
 				consumer := expiredClaims(t, nodes, 1)[0]
 				defer c.obstacle(t, nodes)()
@@ -113,7 +112,6 @@ func TestSimultaneousResumptionsShareALimit(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		const claims, limit = 12, 2
 		nodes := start(t, 3, nil)
-		awaitOwnHolds(t, nodes)
 		createHosts(t, nodes[0], 1, claims)
 		consumers := expiredClaims(t, nodes, claims)
 		nodes[0].propose(command(t, tree.SetUserLimit{User: plainUser.User, Class: "VCPU", Amount: limit}))

@@ -160,7 +160,7 @@ func TestMissingDigestsHaltNoVoter(t *testing.T) {
 func TestUnfoundedDigestRequestIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newFakeCluster(1, 1)
-		index, _ := cluster.write(t.Context(), 0, fsm.EncodeMark)
+		index, _ := cluster.write(fsm.EncodeMark)
 		synctest.Wait()
 		for name, req := range map[string]digestRequest{
 			"another server":        {Server: "2", Marked: index},

@@ -48,8 +48,8 @@
 //
 // While a job uses a GPU, the leader writes an entry at least every 20 seconds, so a longer gap in the log is an
 // outage. The leader records each such job's first renewal after an outage (tree.SetLastSeen). A claim that ends
-// without such a renewal counts only until the outage began, whether it expires or is released. A job from before format level
-// 10, or of an earlier version, has returned only once it has renewed its lease.
+// without such a renewal counts only until the outage began, whether it expires or is released. A job whose
+// renewals name no holder has returned only once it has renewed its lease.
 //
 // # Renewals
 //

@@ -25,13 +25,13 @@ func TestEachLeaseEndsAfterItsOwnLastRenewal(t *testing.T) {
 		}
 		time.Sleep(3*time.Second + 900*time.Millisecond) // just before a scan
 		renewed := time.Now()
-		got, err := b.RenewAs(t.Context(), slices.Concat(own[:2], foreign[1:2], own[2:]))
+		got, err := b.Renew(t.Context(), slices.Concat(own[:2], foreign[1:2], own[2:]))
 		if err != nil || !slices.Equal(got.Gone, []tree.UUID{id(1)}) {
 			t.Fatalf("got %+v, %v; want only the other holder's lease gone", got, err)
 		}
 		for second := 1; second <= 21; second++ {
 			w.addHost(100 + second)
-			if got, err := b.RenewAs(t.Context(), foreign); err != nil || len(got.Gone) != len(foreign) {
+			if got, err := b.Renew(t.Context(), foreign); err != nil || len(got.Gone) != len(foreign) {
 				t.Fatalf("other holders got %+v, %v; want all leases gone", got, err)
 			}
 			time.Sleep(time.Until(renewed.Add(time.Duration(second) * time.Second)))
@@ -87,7 +87,7 @@ func TestNoRenewalBetweenTerms(t *testing.T) {
 		consumer := w.hold(leasedHold(1, 30))
 		time.Sleep(time.Second)
 		a.depose()
-		if got, err := a.Renew(t.Context(), []tree.UUID{consumer}); errs.CodeIn(err) != errs.NoLeader {
+		if got, err := a.Renew(t.Context(), []Lease{{Consumer: consumer}}); errs.CodeIn(err) != errs.NoLeader {
 			t.Errorf("got %+v, %v; want %s", got, err, errs.NoLeader)
 		}
 	})

@@ -80,7 +80,7 @@ func freezeLeaders(t *testing.T, seed uint64) {
 func keepRenewing(ctx context.Context, w *testCluster, nodes []*node, consumer tree.UUID, lease time.Duration, r *rand.Rand) {
 	for at := r.IntN(len(nodes)); ctx.Err() == nil; at++ {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		renewed, err := nodes[at%len(nodes)].Renew(attempt, []tree.UUID{consumer})
+		renewed, err := nodes[at%len(nodes)].Renew(attempt, []Lease{{Consumer: consumer}})
 		cancel()
 		if err == nil && len(renewed.Gone) > 0 {
 			w.t.Errorf("after %v a living holder with a lease of %v has lost its claim", time.Since(w.start), lease)

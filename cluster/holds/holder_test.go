@@ -108,7 +108,7 @@ func TestUnusableResponseRenewsNothing(t *testing.T) {
 		w.leader = w.join("a")
 		b := w.join("b")
 		for want, leader := range map[errs.Code]cannedLeader{
-			errs.NotReady: {b, nil, &peer.Error{Code: peer.CodeBadRequest}}, errs.NoLeader: {b, nil, &peer.Error{Code: peer.CodeNotLeader}},
+			errs.NoLeader: {b, nil, &peer.Error{Code: peer.CodeNotLeader}},
 			errs.Internal: {b, make([]byte, 7), nil}, errs.Invalid: {b, make([]byte, 8+idSize-1), nil},
 		} {
 			b.Others = leader

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster/errs"
-	"github.com/treenode/treenode/cluster/peer"
 	"github.com/treenode/treenode/fsm/tree"
 )
 
@@ -27,7 +26,7 @@ func timedHold(n int, d time.Duration) tree.SetHold {
 // renew renews a lease and reports whether the consumer still has its claim.
 func (n *node) renew(consumer tree.UUID) bool {
 	n.t.Helper()
-	r, err := n.Renew(n.t.Context(), []tree.UUID{consumer})
+	r, err := n.Renew(n.t.Context(), []Lease{{Consumer: consumer}})
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -245,7 +244,7 @@ func TestRenewalsAreBatched(t *testing.T) {
 		for n := range holders {
 			all.Go(func() {
 				mine := []tree.UUID{id(n), id(n + holders)}
-				r, err := b.Renew(t.Context(), mine)
+				r, err := b.Renew(t.Context(), anyHolder(mine))
 				if err != nil || !slices.Equal(r.Gone, mine[1:]) || r.Index == 0 {
 					t.Errorf("holder %d: %+v, %v", n, r, err)
 				}
@@ -264,18 +263,11 @@ func TestRenewalErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestCluster(t)
 		a := w.join("a")
-		if _, err := a.Renew(t.Context(), []tree.UUID{id(1)}); errs.CodeIn(err) != errs.NoLeader {
+		if _, err := a.Renew(t.Context(), []Lease{{Consumer: id(1)}}); errs.CodeIn(err) != errs.NoLeader {
 			t.Errorf("without a leader: %v", err)
 		}
-		if _, err := a.Renew(t.Context(), make([]tree.UUID, maxBatchSize+1)); errs.CodeIn(err) != errs.Busy {
+		if _, err := a.Renew(t.Context(), make([]Lease, maxBatchSize+1)); errs.CodeIn(err) != errs.Busy {
 			t.Errorf("too many: %v", err)
-		}
-		synctest.Wait() // the last attempt of the first renewal may still be reading send
-		a.queue.send = func(context.Context, keepalives) (batchResult, error) {
-			return batchResult{}, errs.New(errs.NotReady, &peer.Error{Code: peer.CodeBadRequest}, "an older program")
-		}
-		if _, err := a.Renew(t.Context(), []tree.UUID{id(1)}); errs.CodeIn(err) != errs.NotReady {
-			t.Errorf("an older leader: %v", err)
 		}
 		if _, err := a.Answer(t.Context(), make([]byte, 21)); err == nil {
 			t.Error("half a UUID is read")
@@ -317,4 +309,12 @@ func BenchmarkRenew(b *testing.B) {
 			b.Fatal("some are gone")
 		}
 	}
+}
+
+// anyHolder returns the consumers' leases, whoever holds them.
+func anyHolder(consumers []tree.UUID) (leases []Lease) {
+	for _, consumer := range consumers {
+		leases = append(leases, Lease{Consumer: consumer})
+	}
+	return leases
 }

@@ -15,7 +15,7 @@ func (n *node) renewFor(consumer tree.UUID, d time.Duration) {
 	n.t.Helper()
 	for range d / time.Second {
 		time.Sleep(time.Second)
-		if _, err := n.Renew(n.t.Context(), []tree.UUID{consumer}); err != nil {
+		if _, err := n.Renew(n.t.Context(), []Lease{{Consumer: consumer}}); err != nil {
 			n.t.Fatal(err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestOutageIsChargedOnlyToJobsThatReturn(t *testing.T) {
 		{"dies, and another holder renews", func(w *testCluster, _, b *node) {
 			w.outage(outage, b)
 			time.Sleep(time.Second)
-			if _, err := b.RenewAs(w.t.Context(), []Lease{{Consumer: job, Holder: 1 << 40}}); err != nil {
+			if _, err := b.Renew(w.t.Context(), []Lease{{Consumer: job, Holder: 1 << 40}}); err != nil {
 				w.t.Fatal(err)
 			}
 		}, before},

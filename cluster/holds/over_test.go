@@ -24,7 +24,7 @@ func (w *testCluster) bootAhead(by time.Duration) *node {
 func (n *node) runJobs(d time.Duration, consumers ...tree.UUID) {
 	n.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
-		if _, err := n.Renew(n.t.Context(), consumers); err != nil {
+		if _, err := n.Renew(n.t.Context(), anyHolder(consumers)); err != nil {
 			n.t.Fatal(err)
 		}
 	}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"context"
 	"slices"
 
 	"github.com/treenode/treenode/cluster/peer"
@@ -46,10 +45,10 @@ func (m *Membership) founderCount() int {
 
 // revokeExemption removes an exemption from the join token requirement, or a token, if
 // it exists. The caller must be the leader and hold the gate's lock.
-func (m *Membership) revokeExemption(ctx context.Context, id string) error {
+func (m *Membership) revokeExemption(id string) error {
 	if _, found := m.Replica.View().JoinToken(id); !found {
 		return nil
 	}
-	_, err := m.proposeJoinToken(ctx, joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}})
+	_, err := m.proposeJoinToken(joinTokenRequest{Op: fsm.JoinTokenRevoke, Token: fsm.JoinToken{ID: id}})
 	return err
 }

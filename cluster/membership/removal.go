@@ -72,7 +72,7 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 	}
 	m.Log.Info("removing a member", "server", s.ID)
 	for _, token := range m.readmittingTokens(s) {
-		if err := m.revokeExemption(ctx, token); err != nil {
+		if err := m.revokeExemption(token); err != nil {
 			return err
 		}
 	}

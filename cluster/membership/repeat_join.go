@@ -9,8 +9,8 @@ import (
 // RepeatUndoneJoins asks to join again each time that a leader shows that the entry which added this server was never
 // committed. It receives that leader's address from undone, and runs until the node stops. Call it after Form.
 //
-// Without such proof, a server that has found itself in its log never asks again: it may have been removed. A leader of
-// an earlier release gives no proof. Nor does one that has dropped the entry from its log, if the members have changed since.
+// Without such proof, a server that has found itself in its log never asks again: it may have been removed. A leader that
+// has dropped the entry from its log gives no proof if the members have changed since.
 // If another election undoes the repeated join while the old entry is being replaced, the server counts as removed.
 func (m *Membership) RepeatUndoneJoins(undone <-chan string) {
 	lastLogged := ""

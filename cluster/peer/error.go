@@ -38,11 +38,10 @@ const (
 	CodeOutcome      Code = 8 // the peer does not know whether the request was applied
 	CodeBusy         Code = 9 // a queue on the peer is full; nothing was applied
 	// CodeForbidden means that the leader's policy forbids the change. Nothing was
-	// applied. Only callers that use VerbOrigins know this code.
+	// applied.
 	CodeForbidden Code = 10
 	// CodeNotRead means that the nodes' versions, settings or memory do not allow the command now, as when some
-	// member is not known to support its content. Nothing was applied. Only nodes that support
-	// fsm.LevelGenerations know this code.
+	// member is not known to support its content. Nothing was applied.
 	CodeNotRead Code = 11
 )
 

@@ -22,7 +22,7 @@ func (q *Quorum) Identify(raftID string, seated <-chan struct{}, speaksFor func(
 }
 
 // readRequest returns the body of a peer.VerbReadIndex request. Its round must be closed to further
-// reads. A leader of an earlier version ignores the body.
+// reads.
 func (q *Quorum) readRequest() []byte {
 	if !signal.Closed(q.seated) { // the term may be one from before a rollback
 		return nil

@@ -9,7 +9,7 @@ import (
 // A receiver is a Transport whose server acknowledges snapshots and entries that it already has. hashicorp/raft
 // would install such a snapshot, or reject it (see install.go), and it rejects entries that precede its log. A leader
 // answers either rejection with the same snapshot again, until it has a newer one. This needs nothing from the
-// leader, so it also works with those of earlier releases.
+// leader.
 type receiver struct {
 	Transport
 	log  *store

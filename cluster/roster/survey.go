@@ -35,7 +35,7 @@ type survey struct {
 	// recent log among the respondents and this server.
 	own, latest []raft.Server
 	// outdated means that the cluster has other members or voters than own says, or
-	// may have, if a respondent is too old to report them.
+	// may have, if a respondent has not reported them.
 	outdated bool
 	// joinSilent lists the join addresses at which nothing responded. joinAnswered
 	// counts those at which another node did.

@@ -18,12 +18,12 @@ const (
 	Guest
 	// Process is a leased claim that names its process, but has no job ID in its UUID.
 	Process
-	// Unmarked is a job of an earlier release, or of a program that uses client.WithJobID. It may ignore a
+	// Unmarked is a job of a program that uses client.WithJobID. It may ignore a
 	// cancellation, and may end without reporting its outcome.
 	Unmarked
 	// Foreground is a job of "treenode run" or "treenode submit --attach". It obeys a cancellation, and reports its outcome.
 	Foreground
-	// Submitted is a job that waits in the background. Its machine may run an earlier release, so only its record
+	// Submitted is a job that waits in the background. Only its record
 	// shows whether it obeys a cancellation.
 	Submitted
 )
@@ -69,7 +69,7 @@ func (c Claim) Kind() Kind {
 // IsMarked reports whether the kind is Foreground or Submitted, which only the treenode command uses.
 func (k Kind) IsMarked() bool { return tails[k] != "" }
 
-// MayBeSubmitted reports whether a waiter may have made the claim. The waiters of earlier releases set no mark.
+// MayBeSubmitted reports whether a waiter may have made the claim. Jobs that early versions have stored have no mark.
 func (k Kind) MayBeSubmitted() bool { return k == Submitted || k == Unmarked }
 
 // Mark returns a UUID from Consumer with the kind's mark, if the kind has one.

@@ -2,7 +2,7 @@
 //
 // The file is a cache without secrets. One that is missing, corrupt or unreadable counts as empty, and a failure to
 // write it is ignored, because the configured endpoints remain. Its name depends on those endpoints, so it never
-// applies to a login that has changed, even if an earlier release has changed it.
+// applies to a login that has changed.
 //
 // A machine's agent also publishes its addresses, for the logins on that machine: see [FromAgent].
 //

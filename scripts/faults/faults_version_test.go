@@ -50,20 +50,20 @@ func TestSomeOlder(t *testing.T) {
 	}
 }
 
-// A node that may be downgraded writes no entries that the previous version cannot read. The cluster
-// starts one level below that version's. Other nodes run with the defaults.
+// A node that may be downgraded writes no entries that the previous version cannot read. Other
+// nodes run with the defaults.
 func TestRollbackEnv(t *testing.T) {
-	r := &run{plan: plan{Faults: []string{rollingUpgradeName}, previous: "old", entryLevel: 3}, older: map[int]bool{0: true}}
+	r := &run{plan: plan{Faults: []string{rollingUpgradeName}, previous: "old", entryLevel: 12}, older: map[int]bool{0: true}}
 	for _, c := range []struct {
 		node    int
 		round   upgradeRound
 		program string
 		env     []string
 	}{
-		{0, reversibleUpgrade, "old", []string{"TREENODE_ENTRY_LEVEL=2"}},
-		{1, reversibleUpgrade, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
+		{0, reversibleUpgrade, "old", nil},
+		{1, reversibleUpgrade, "", []string{"TREENODE_ENTRY_LEVEL=12"}},
 		{0, downgrade, "old", nil},
-		{1, downgrade, "", []string{"TREENODE_ENTRY_LEVEL=3"}},
+		{1, downgrade, "", []string{"TREENODE_ENTRY_LEVEL=12"}},
 		{0, finalUpgrade, "old", nil},
 		{1, finalUpgrade, "", nil},
 	} {

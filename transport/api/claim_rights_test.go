@@ -1,15 +1,10 @@
 package api
 
 import (
-	"context"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/cluster/storetest"
-	"github.com/treenode/treenode/fsm"
-	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -17,25 +12,6 @@ import (
 // Project members may have holds but no other claims. They can't distinguish other projects' claims
 // from missing ones.
 func TestMembersMayOnlyChangeOwnHolds(t *testing.T) {
-	t.Run("level 9", func(t *testing.T) { testMembers(t, func(n *storetest.Node) Node { return n }) })
-	t.Run("level 8", func(t *testing.T) { testMembers(t, func(n *storetest.Node) Node { return beforeLevel9{n} }) })
-}
-
-// beforeLevel9 is a node that has not yet applied the entry of level 9.
-type beforeLevel9 struct{ *storetest.Node }
-
-func (n beforeLevel9) Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
-	view, err := n.Node.Read(ctx, level, index)
-	if err != nil {
-		return nil, err
-	}
-	older := *view
-	older.Tree = view.Tree.WithRules(tree.RulesFourth)
-	return &older, nil
-}
-
-func testMembers(t *testing.T, wrap func(*storetest.Node) Node) {
-	t.Helper()
 	consumers := tokenAuth{
 		"admin":  {User: "a", Project: "admin", Roles: []string{"admin"}},
 		"eva":    {User: "eva", Project: "ml", Roles: []string{"member"}},
@@ -44,7 +20,7 @@ func testMembers(t *testing.T, wrap func(*storetest.Node) Node) {
 		"reader": {User: "r", Project: "ml", Roles: []string{"reader"}},
 	}
 	node := newNode()
-	served := httptest.NewServer(newTestServer(t, wrap(node), Config{Auth: consumers}))
+	served := httptest.NewServer(newTestServer(t, node, Config{Auth: consumers}))
 	defer served.Close()
 	const (
 		timed   = "/v1/consumers/c0000000-0000-4000-8000-000000000001"

@@ -22,7 +22,7 @@ type leaseRecorder struct {
 
 func (n *leaseRecorder) RenewAs(ctx context.Context, leases []cluster.Lease) (cluster.Renewed, error) {
 	n.leases = leases
-	return n.Renew(ctx, nil)
+	return n.Node.RenewAs(ctx, nil)
 }
 
 func (n *leaseRecorder) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {

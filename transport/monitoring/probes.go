@@ -25,16 +25,8 @@ const readyTimeout = 800 * time.Millisecond
 
 // Ready returns the handler of the readiness probe. It responds with 200 if check
 // returns nil, and otherwise with 503 and the error; within a second, if check
-// honors its context. If note is not nil, a 200 response includes its result.
-func Ready(check func(context.Context) error, note func() string) http.Handler {
-	if note == nil {
-		return ReadyWithCode(check, nil)
-	}
-	return ReadyWithCode(check, func() (string, string) { return note(), "" })
-}
-
-// ReadyWithCode is like Ready, but note also returns the code of its warning.
-func ReadyWithCode(check func(context.Context) error, note func() (warning, code string)) http.Handler {
+// honors its context. If note is not nil, a 200 response includes its results.
+func Ready(check func(context.Context) error, note func() (warning, code string)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 		defer cancel()

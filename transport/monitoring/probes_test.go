@@ -27,7 +27,7 @@ type fakeSource struct {
 	err    error
 }
 
-func (s *fakeSource) Status() cluster.Status { return s.status }
+func (s *fakeSource) Stats() cluster.Stats { return cluster.Stats{Status: s.status} }
 
 func (s *fakeSource) Read(_ context.Context, level cluster.Level, _ uint64) (*fsm.View, error) {
 	if level != cluster.Stale {
@@ -44,7 +44,7 @@ func get(h http.Handler) (int, string) {
 }
 
 func TestProbes(t *testing.T) {
-	silent := func() string { return "" }
+	silent := func() (string, string) { return "", "" }
 	for _, c := range []struct {
 		name    string
 		handler http.Handler
@@ -53,7 +53,7 @@ func TestProbes(t *testing.T) {
 	}{
 		{"live", Live(), 200, wire.Ready{Status: "ok"}},
 		{"ready", Ready(func(context.Context) error { return nil }, silent), 200, wire.Ready{Status: "ok"}},
-		{"ready, with a note", Ready(func(context.Context) error { return nil }, func() string { return "another cluster" }), 200, wire.Ready{Status: "ok", Reason: "another cluster"}},
+		{"ready, with a note", Ready(func(context.Context) error { return nil }, func() (string, string) { return "another cluster", "" }), 200, wire.Ready{Status: "ok", Reason: "another cluster"}},
 		{"not ready", Ready(func(context.Context) error { return errors.New("no leader") }, silent), 503, wire.Ready{Status: "unavailable", Reason: "no leader"}},
 	} {
 		status, body := get(c.handler)
@@ -67,7 +67,7 @@ func TestProbes(t *testing.T) {
 func TestReadyGetsTheRequestsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	h := Ready(func(ctx context.Context) error { return ctx.Err() }, func() string { return "" })
+	h := Ready(func(ctx context.Context) error { return ctx.Err() }, func() (string, string) { return "", "" })
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest("GET", "/", nil).WithContext(ctx))
 	if w.Code != 503 {

@@ -24,12 +24,6 @@ type Node interface {
 	ClusterID() string
 	// Ready returns nil once the node knows a leader and has caught up.
 	Ready(ctx context.Context) error
-}
-
-// cutOffNode is a Node that knows whether it is cut off from its cluster. It is separate because Node is
-// released, and cannot gain methods.
-type cutOffNode interface {
+	// CutOff reports whether the node is cut off from its cluster.
 	CutOff() bool
 }
-
-var _, _ cutOffNode = (*cluster.Node)(nil), (*cluster.Supervised)(nil)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cluster"
+	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/storetest"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
@@ -129,7 +130,7 @@ func TestRejectionMapping(t *testing.T) {
 			}
 		}
 		node.rejection = nil
-		for _, code := range cluster.Codes() {
+		for _, code := range errs.Codes() {
 			node.err = &cluster.Error{Code: code, Message: "because of " + string(code), Err: errors.New("a cause")}
 			response, text := write(r)
 			status := response.StatusCode
@@ -141,7 +142,7 @@ func TestRejectionMapping(t *testing.T) {
 			}
 		}
 		node.err = nil
-		if all := len(tree.Codes()) + len(cluster.Codes()); node.calls < all {
+		if all := len(tree.Codes()) + len(errs.Codes()); node.calls < all {
 			t.Errorf("%s: %d of %d requests got to the log", r.name, node.calls, all)
 		}
 		node.calls = 0

@@ -21,8 +21,6 @@
 //     the job's own clock (packages holds and client). A claim without a job gets five minutes for the
 //     clocks to be corrected (fsm.View.GraceUntil). If its job was only cut off, that makes it again.
 //
-// Below fsm.LevelLab the log has neither kind of entry, so the time is only slewed.
-//
 // # Clocks that are ahead at the first start
 //
 // The cluster time also stays ahead after a correction if a new or just restored cluster has started with clocks that are

@@ -59,8 +59,7 @@ func (s *steadyTime) now(set fsm.TimeSet) (now, stamp tree.Time, known bool) {
 	return now, now + s.stampOffset, true
 }
 
-// follow applies a correction, unless the time seems to include it already. A leader of an earlier version does
-// not always say so; see Reading.Applied.
+// follow applies a correction, unless the time seems to include it already. See also Reading.Applied.
 func (s *steadyTime) follow(set fsm.TimeSet) {
 	s.followed = set.Index
 	now := s.nowLocked()

@@ -9,8 +9,6 @@
 //
 // # Known limits
 //
-// Older versions report no measurements, so they count only if commits are stuck.
-//
 // A leader stays if its link loses even packets of the size of a Hello, which is under 1 KiB.
 //
 // A leader that loses large packets is not replaced if that takes the vote of a follower whose snapshot is

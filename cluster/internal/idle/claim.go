@@ -35,8 +35,8 @@ func (k *keeper) isIdle(s *tree.State, c *claim, outers map[tree.UUID]bool) (idl
 	return true, ""
 }
 
-// obeys reports whether everything that runs on a claim would show an idle notice and stop when told to. A job of an
-// earlier release would not, nor would a program that holds a claim through the client.
+// obeys reports whether everything that runs on a claim would show an idle notice and stop when told to. A program that
+// holds a claim through the client would not.
 func (k *keeper) obeys(s *tree.State, c tree.Consumer) bool {
 	hold, _ := c.Hold()
 	details, _ := c.Details()

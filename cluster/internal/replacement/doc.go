@@ -29,8 +29,6 @@
 // # Storage
 //
 // Machines are also replaced in the middle of an upgrade, and a replaced member must not
-// block that upgrade. So records must be writable at every format level: they are stored as
-// join tokens that admit nobody. Released versions hide all these tokens from users, and
-// understand the one for Replaced. A released leader deletes the others, which at worst
-// delays or cancels a removal.
+// block that upgrade. So records need no format level of their own: they are stored as
+// join tokens that admit nobody, and that are hidden from users.
 package replacement

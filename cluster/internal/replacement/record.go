@@ -31,7 +31,7 @@ const (
 type Record struct {
 	State State
 	// Successor is the Raft ID of the server that took the place of a Replaced one. It
-	// is empty if a released version made the record.
+	// is empty in a record that an early version has stored.
 	Successor string
 	// Absent is for how long leaders have seen a Replaced server stay away, by their
 	// monotonic clocks.

@@ -53,7 +53,7 @@ func (rs *refusals) occupied(s *tree.State, now tree.Time) []scheduler.Occupied 
 }
 
 // ofStoppingJobs returns the amounts that were released together with a job that may still run. Each is occupied for at
-// most one lease. A job of an earlier release never reports its end, but stops within half a lease if it is connected.
+// most one lease. A job that never reports its end stops within half a lease if it is connected.
 // Other holders do not count.
 func ofStoppingJobs(s *tree.State, now tree.Time) (all []scheduler.Occupied) {
 	for r := range s.Stopping() {

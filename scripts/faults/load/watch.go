@@ -62,7 +62,7 @@ func (w *Watcher) watchOneNode(ctx context.Context) {
 			w.relist(ctx)
 		}
 		if err != nil {
-			return // the node is down or too old; continue on the next one
+			return // the node is down; continue on the next one
 		}
 		if e.Change != nil {
 			changes = append(changes, check.Position{Index: e.Change.Index, Command: e.Change.Command})

@@ -94,7 +94,7 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 	return all
 }
 
-// cordoned returns the processes that only an agent's cordon names, as those of older agents do.
+// cordoned returns the processes that only an agent's cordon names. Early agents stored nothing else.
 func cordoned(s *tree.State, known map[uint32][]*process) (all []*process) {
 	hosts := newHostFinder(s)
 	for device := range s.Service().Ended(0) {

@@ -55,32 +55,14 @@ func (l *storedLab) renewsBoth(token string) bool {
 	return strings.Contains(holds, claimID(1)) && strings.Contains(holds, claimID(2))
 }
 
-// upgradingNode has the state from before the upgrade, until a request has waited for the leader.
-type upgradingNode struct {
-	upgradedNode
-	meanwhile func()
-}
-
-func (n upgradingNode) Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error) {
-	if level == cluster.Stale {
-		return n.Node.Read(ctx, level, index)
-	}
-	n.meanwhile()
-	return n.upgradedNode.Read(ctx, level, index)
-}
-
-func TestOnlyEarlyOperatorsAdopt(t *testing.T) {
+func TestRenewalGivesNoClaimAUser(t *testing.T) {
 	l := newOwnerlessLab(t)
-	l.renewsBoth("max") // without an upgrade, the claims are those of a token file's user
 	l.upgrade()
-	l.apply(tree.RemoveUser{Name: "bob"}, tree.RemoveUser{Name: "max"}) // the revoked token of max gives the others nothing
-	for _, token := range []string{"ann", "bob"} {
-		if l.renewsBoth(token) {
-			t.Errorf("%s has renewed the claims, want them gone", token)
+	for token, want := range map[string]bool{"max": true, "ann": false} {
+		if got := l.renewsBoth(token); got != want {
+			t.Errorf("%s has renewed the claims: got %t, want %t", token, got, want)
 		}
 	}
-	l.apply(tree.UpdateUser{Name: "ann", Roles: []string{"admin"}}) // too late to have made the claims
-	l.renewsBoth("ann")
 	l.wantOwners("/", "/")
 }
 
@@ -97,13 +79,12 @@ func TestClaimWithoutUserIsForOperators(t *testing.T) {
 func TestRemovalNamesClaimsThatItCannotRelease(t *testing.T) {
 	l := newOwnerlessLab(t)
 	l.upgrade()
-	l.renewsBoth("max")
-	if got, want := l.want(200, "olga", "DELETE /v1/users/max?release=true", ""), `"unowned":["`+claimID(2)+`"]`; !strings.Contains(got, want) {
+	if got, want := l.want(200, "olga", "DELETE /v1/users/max?release=true", ""), `"unowned":["`+claimID(1)+`","`+claimID(2)+`"]`; !strings.Contains(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	l.wantOwners("none", "/")
-	if got := l.want(404, "olga", "DELETE /v1/users/max?release=true", ""); !strings.Contains(got, claimID(2)) {
-		t.Errorf("the second removal: got %s, want the claim %s", got, claimID(2))
+	l.wantOwners("/", "/")
+	if got := l.want(404, "olga", "DELETE /v1/users/max?release=true", ""); !strings.Contains(got, claimID(1)) {
+		t.Errorf("the second removal: got %s, want the claim %s", got, claimID(1))
 	}
 }
 
