@@ -8,7 +8,10 @@ import (
 
 // CutOff reports whether the node has been removed from its cluster, or has reached no leader for
 // longer than an ordinary election takes. Its clients should then use another node.
-func (n *Node) CutOff() bool { return n.readiness.CutOff() || n.membership.LeftOut() }
+func (n *Node) CutOff() bool {
+	// A removed node may be told to stop before its log has the removal.
+	return n.readiness.CutOff() || n.membership.LeftOut() || n.replica.Usable() != nil
+}
 
 // trialRead is a linearizable read that appears in no metric or trace.
 func (n *Node) trialRead(ctx context.Context) error {

@@ -42,7 +42,7 @@ func TestPackedLogMatchesPlain(t *testing.T) {
 	r := random(t)
 	h := newHistory(t, r, 600, LevelRules)
 	other := New(nil)
-	if _, err := other.Apply(1, EncodeLevel(start, LevelRules)); err != nil {
+	if _, err := other.Apply(1, EncodeLevel(start, LevelRules, [16]byte{})); err != nil {
 		t.Fatal(err)
 	}
 	for i, l := range h.commands {

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // Every decoder must handle any input without panicking or using much memory, and accepted input must
@@ -123,7 +125,7 @@ func FuzzApply(f *testing.F) {
 	base := snapshot(f, j.m.View())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := New(nil)
-		if err := m.Restore(bytes.NewReader(base)); err != nil {
+		if err := m.Restore(bytes.NewReader(base), tree.InTurn); err != nil {
 			t.Fatal(err)
 		}
 		before := m.View()
@@ -171,7 +173,7 @@ func FuzzReadSnapshot(f *testing.F) {
 		var v *View
 		var err error
 		b = withChecksum(b)
-		bounded(t, b, 16*snapshotChunkSize, func() { v, err = ReadSnapshot(bytes.NewReader(b)) })
+		bounded(t, b, 16*snapshotChunkSize, func() { v, err = ReadSnapshot(bytes.NewReader(b), tree.InTurn) })
 		if err != nil {
 			return
 		}

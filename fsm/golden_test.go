@@ -261,7 +261,7 @@ func TestGolden(t *testing.T) {
 	if back, err := DecodeEntry(token); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindJoinToken, At: start, JoinToken: change}) {
 		t.Errorf("the join token is read as %+v, %v", back, err)
 	}
-	level := checked(t, "entry_level", EncodeLevel(start, LevelGenerations))
+	level := checked(t, "entry_level", EncodeLevel(start, LevelGenerations, [16]byte{}))
 	if back, err := DecodeEntry(level); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindLevel, At: start, Level: LevelGenerations}) {
 		t.Errorf("the note of a level is read as %+v, %v", back, err)
 	}
@@ -287,7 +287,7 @@ func TestGolden(t *testing.T) {
 
 	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
-		v, err := ReadSnapshot(bytes.NewReader(want))
+		v, err := ReadSnapshot(bytes.NewReader(want), tree.InTurn)
 		if err != nil {
 			t.Fatal(err)
 		}

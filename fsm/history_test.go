@@ -33,7 +33,7 @@ type logged struct {
 
 func newHistory(t testing.TB, r *rand.Rand, n, level int) *history {
 	h := &history{r: r, m: New(nil), now: start, level: level}
-	if _, err := h.m.Apply(1, EncodeLevel(start, level)); err != nil {
+	if _, err := h.m.Apply(1, EncodeLevel(start, level, [16]byte{})); err != nil {
 		t.Fatal(err)
 	}
 	for _, op := range Ops() {

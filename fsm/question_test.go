@@ -62,7 +62,7 @@ func TestAsked(t *testing.T) {
 	}
 	check()
 	restored := New(nil)
-	if err := restored.Restore(bytes.NewReader(snapshot(t, j.m.View()))); err != nil {
+	if err := restored.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.InTurn); err != nil {
 		t.Fatal(err)
 	}
 	j.m = restored

@@ -164,7 +164,7 @@ func BenchmarkScale(b *testing.B) {
 		j = nil
 		before := heapInUse()
 		began = time.Now()
-		v, err := ReadSnapshot(bytes.NewReader(written))
+		v, err := ReadSnapshot(bytes.NewReader(written), tree.InTurn)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -15,9 +15,9 @@ type TicketKey struct {
 // TicketKey returns the cluster's key.
 func (v *View) TicketKey() TicketKey { return v.ticketKey }
 
-// EncodeLevelWithSecret is like EncodeLevel. From LevelLab on, the entry also has the secret of the
-// TicketKey, which must be random.
-func EncodeLevelWithSecret(at tree.Time, level int, secret [16]byte) []byte {
+// EncodeLevel returns a KindLevel entry. level must be at least LevelGenerations. From LevelLab on, the
+// entry also has the secret of the TicketKey, which must be random, unless that is zero.
+func EncodeLevel(at tree.Time, level int, secret [16]byte) []byte {
 	c := &codec{}
 	c.entry(&Entry{Kind: KindLevel, At: at, Level: uint64(level), secret: secret}) //nolint:gosec // a small number
 	return c.buf

@@ -13,6 +13,7 @@ import (
 	"io"
 
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // Content describes an archive that has been read.
@@ -44,7 +45,7 @@ func Read(from io.Reader) (Content, *fsm.View, error) {
 	r := newReader(from)
 	var v *fsm.View
 	c, err := r.readArchive(func(snapshot io.Reader) (err error) {
-		v, err = fsm.ReadSnapshot(snapshot)
+		v, err = fsm.ReadSnapshot(snapshot, tree.InTurn)
 		return err
 	})
 	if err == nil {

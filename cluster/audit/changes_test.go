@@ -16,7 +16,7 @@ import (
 func applyOps(t testing.TB, level int, ops ...tree.Op) []Record {
 	t.Helper()
 	m := fsm.New(nil)
-	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, level)); err != nil {
+	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, level, [16]byte{})); err != nil {
 		t.Fatal(err)
 	}
 	var all []Record

@@ -9,7 +9,7 @@ import (
 
 func TestHistoryOfIdleTimedClaim(t *testing.T) {
 	id := tree.UUID{0xab, 0xcd, 0xef, 0x01, 7}
-	level := fsm.EncodeLevelWithSecret(1e15, fsm.LevelRecords, [16]byte{1})
+	level := fsm.EncodeLevel(1e15, fsm.LevelRecords, [16]byte{1})
 	txns := [][]tree.Op{{
 		hosts(1, "host"),
 		tree.SetUserLimit{User: tree.EveryUser, Class: tree.IdleClass, Amount: 3600},

@@ -20,7 +20,7 @@ import (
 // It returns the final state.
 func writeAudit(t testing.TB, dir string, ops ...tree.Op) *tree.State {
 	t.Helper()
-	return writeAuditAtLevel(t, dir, fsm.EncodeLevel(1e15, fsm.LevelRules), slices.Collect(slices.Chunk(ops, 1)))
+	return writeAuditAtLevel(t, dir, fsm.EncodeLevel(1e15, fsm.LevelRules, [16]byte{}), slices.Collect(slices.Chunk(ops, 1)))
 }
 
 // writeAuditAtLevel is like writeAudit, but writes transactions, after an entry that sets the log's level.
@@ -195,7 +195,7 @@ func TestHistoryOmitsRepeatedInventory(t *testing.T) {
 		restate = append(restate, tree.ChangeTraits{Provider: tree.ByName(fmt.Sprintf("host%03d", i))})
 	}
 	w, m := open(t, dir), fsm.New(nil)
-	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, fsm.Level)); err != nil {
+	if _, err := m.Apply(1, fsm.EncodeLevel(1e15, fsm.Level, [16]byte{})); err != nil {
 		t.Fatal(err)
 	}
 	for i, ops := range [][]tree.Op{{inventory}, {inventory}, restate, {tree.RemoveProvider{Provider: tree.ByName("host039")}}} {

@@ -37,7 +37,7 @@ type testCluster struct {
 
 func newTestCluster(t testing.TB) *testCluster {
 	w := &testCluster{t: t, start: time.Now(), machine: fsm.New(nil)}
-	w.append(fsm.EncodeLevel(w.now(), fsm.Level))
+	w.append(fsm.EncodeLevel(w.now(), fsm.Level, [16]byte{}))
 	w.apply(
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "farm"},
 		tree.SetInventories{Provider: tree.ByName("farm"), Inventories: []tree.InventoryOf{{

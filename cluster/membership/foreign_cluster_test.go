@@ -30,7 +30,7 @@ func TestDissolveOnlyIntoJoinableCluster(t *testing.T) {
 	} {
 		w, m := newLeader(t, "n1", c.member)
 		m.Level = fsm.Level
-		if _, err := w.Append(fsm.EncodeLevel(1, fsm.LevelRules))(); err != nil {
+		if _, err := w.Append(fsm.EncodeLevel(1, fsm.LevelRules, [16]byte{}))(); err != nil {
 			t.Fatal(err)
 		}
 		w.nodes["other:1"] = c.other
@@ -73,7 +73,7 @@ func TestChoiceOfSurvivingCluster(t *testing.T) {
 				w.nodes[id] = peer.Hello{ClusterID: id, Peer: id, Yields: id != c.withData}
 				others = append(others, w.nodes[id])
 			}
-			_, err := w.Append(fsm.EncodeLevel(1, fsm.LevelRules))()
+			_, err := w.Append(fsm.EncodeLevel(1, fsm.LevelRules, [16]byte{}))()
 			err = errors.Join(err, m.maybeDissolve(others, !c.silentAddress))
 			time.Sleep(c.wait)
 			err = errors.Join(err, m.maybeDissolve(others, !c.silentAddress))

@@ -22,6 +22,7 @@ import (
 	"github.com/treenode/treenode/cluster/logstore"
 	"github.com/treenode/treenode/cluster/snapstore"
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/fault"
 )
 
@@ -186,7 +187,7 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := fsm.ReadSnapshot(state)
+	v, err := fsm.ReadSnapshot(state, tree.InTurn)
 	if err != nil {
 		return nil, err
 	}

@@ -195,7 +195,7 @@ const entryTime = 1e15
 // addUser commits a change of the state, and returns its index.
 func (s *testServer) addUser() uint64 {
 	s.t.Helper()
-	s.commit(fsm.EncodeLevel(entryTime, fsm.Level))
+	s.commit(fsm.EncodeLevel(entryTime, fsm.Level, [16]byte{}))
 	user := tree.AddUser{Name: "ann", Roles: []string{"admin"}, Token: "default", Hash: tree.TokenHash{1}}
 	command, err := fsm.Command{RequestID: tree.UUID{0, 0xe8, 0xd4, 0xa5, 0x10, 0, 0x70}, Txn: tree.Txn{Ops: []tree.Op{user}}}.Encode()
 	must(s.t, err)

@@ -113,6 +113,6 @@ func TestCallerTakesNoTurnOfOthers(t *testing.T) {
 		"olga": {claimUUID(1), claimUUID(3), claimUUID(2)},
 	} {
 		l.want(200, token, "POST /v1/claims", strings.Replace(findCPU, `"for_seconds"`, within, 1))
-		leader.want(t, "a nested claim by "+token, cluster.Turn{Within: &want})
+		leader.want(t, "a nested claim by "+token, cluster.Turn{Within: want})
 	}
 }

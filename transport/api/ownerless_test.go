@@ -21,7 +21,7 @@ func (n upgradedNode) Read(ctx context.Context, level cluster.Level, index uint6
 		return nil, err
 	}
 	m := fsm.NewDryRun(view)
-	_, err = m.Apply(view.Index+1, fsm.EncodeLevelWithSecret(n.Now(), fsm.LevelLab, [16]byte{1}))
+	_, err = m.Apply(view.Index+1, fsm.EncodeLevel(n.Now(), fsm.LevelLab, [16]byte{1}))
 	return m.View(), err
 }
 

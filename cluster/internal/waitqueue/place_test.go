@@ -36,7 +36,7 @@ func gpuUUID(i int) tree.UUID { return tree.UUID{1, byte(i)} }
 
 func newRig(t *testing.T) *rig {
 	r, m := &rig{t: t}, fsm.New(nil)
-	if _, err := m.Apply(1, fsm.EncodeLevelWithSecret(clusterNow(), fsm.Level, [16]byte{1})); err != nil {
+	if _, err := m.Apply(1, fsm.EncodeLevel(clusterNow(), fsm.Level, [16]byte{1})); err != nil {
 		t.Fatal(err)
 	}
 	r.view.Store(m.View())
