@@ -73,8 +73,8 @@ func submitMutations() []mutation {
 			bug:  "Undisturbed: a restore ends every submitted job that waits",
 			edits: []edit{{
 				file: lifecycle + "wait.go",
-				old:  "if bypassed != nil || bypassErr != nil {\n\t\t\tcancel(nil)",
-				new:  "if r.dispatch.RecordedIn != \"\" && r.record.cluster != r.dispatch.RecordedIn {\nbypassErr = ErrIDTaken\n}\nif bypassed != nil || bypassErr != nil {\ncancel(nil)",
+				old:  "if waitErr != nil {\n\t\t\tcancel(nil)",
+				new:  "if r.dispatch.RecordedIn != \"\" && r.record.cluster != r.dispatch.RecordedIn {\nwaitErr = ErrIDTaken\n}\nif waitErr != nil {\ncancel(nil)",
 			}},
 			whyNoFaults: noJobs,
 			test:        lab,
