@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -34,7 +35,7 @@ func TestQuorumLostToCertificates(t *testing.T) {
 	member := func(id string, healthy bool) wire.Member {
 		m := wire.Member{ID: id, Role: "voter", Healthy: healthy, Peer: id + ":8779"}
 		if !healthy {
-			m.Error = "x509: certificate has expired or is not yet valid"
+			m.Error, m.ErrorCode = "x509: certificate has expired or is not yet valid", string(fault.CertificateRejected)
 		}
 		return m
 	}

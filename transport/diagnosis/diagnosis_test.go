@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/treenode/treenode/internal/fault"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -100,6 +101,7 @@ func TestQuorumWithWaitingVoters(t *testing.T) {
 		members := slices.Repeat([]wire.Member{{ID: "n1", Role: "voter", Healthy: true}}, 3)
 		for i := range waiting {
 			members[i].ID, members[i].Trouble = "n2", "it does not vote yet: its directory was copied"
+			members[i].TroubleCode = string(fault.Duplicate)
 		}
 		var f Findings
 		if checkQuorum(members, &f); f[0].Verdict != want || strings.Contains(f[0].Fix, "n2") != (waiting > 0) {

@@ -38,7 +38,7 @@ func TestWarnings(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 5, 1, 0, 0, 0, 0, time.UTC)
 	member := func(id, trouble string, hours int) wire.Member {
-		return wire.Member{ID: id, Role: "voter", Healthy: true, Trouble: trouble, Certificates: []wire.Certificate{{Ends: now.AddDate(1, 0, 0)}, {Ends: now.Add(time.Duration(hours) * time.Hour)}}}
+		return wire.Member{ID: id, Role: "voter", Healthy: true, Trouble: trouble, TroubleCode: string(fault.Parse("", trouble)), Certificates: []wire.Certificate{{Ends: now.AddDate(1, 0, 0)}, {Ends: now.Add(time.Duration(hours) * time.Hour)}}}
 	}
 	const full = "disk full: /data: 3 MiB are free"
 	for _, c := range []struct {
