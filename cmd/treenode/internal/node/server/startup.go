@@ -48,5 +48,5 @@ func (o *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // invalid Content-Length itself.
 func (o *startupHandler) allowsFastPath(r *http.Request) bool {
 	path := normalizePath(r).URL.Path
-	return o.apis.Load() != nil && (api.Plain(path) && r.ContentLength >= 0 || !api.Serves(path)) && !strings.HasPrefix(path, ui.Path)
+	return o.apis.Load() != nil && ((api.Plain(path) && r.ContentLength >= 0) || !api.Serves(path)) && !strings.HasPrefix(path, ui.Path)
 }

@@ -1,0 +1,3 @@
+package farmcmd
+
+import _ "github.com/treenode/treenode/internal/testenv"
