@@ -29,19 +29,20 @@ func (t *Tree) InventoryChanged(provider string, inventories map[string]Inventor
 	if err != nil {
 		return false, err
 	}
-	given, err := checkInventories("", inventories)
+	given, err := checkInventories("", r.inventories, inventories)
 	if err != nil {
 		return false, err
 	}
 	return !maps.Equal(r.inventories, given), nil
 }
 
-// SetInventory replaces all inventories of a provider, by class.
+// SetInventory replaces all inventories of a provider, by class. An inventory that is given without IDs keeps
+// those that it has, so its Total must match them. To drop them, call RemoveInventory first.
 func (t *Tree) SetInventory(provider string, inventories map[string]Inventory) error {
 	return t.changeInventory(provider, inventories, func(_, given map[string]wire.Inventory) map[string]wire.Inventory { return given })
 }
 
-// PutInventory adds or updates the given inventories, and keeps the others.
+// PutInventory adds or updates the given inventories, and keeps the others. It treats IDs as SetInventory does.
 func (t *Tree) PutInventory(provider string, inventories map[string]Inventory) error {
 	return t.changeInventory(provider, inventories, func(have, given map[string]wire.Inventory) map[string]wire.Inventory {
 		merged := maps.Clone(have)
@@ -55,7 +56,7 @@ func (t *Tree) changeInventory(provider string, inventories map[string]wire.Inve
 	if err != nil {
 		return err
 	}
-	given, err := checkInventories("", inventories)
+	given, err := checkInventories("", r.inventories, inventories)
 	if err != nil {
 		return err
 	}

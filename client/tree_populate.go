@@ -192,7 +192,7 @@ func (p *populator) fill() *Error {
 	for i, g := range p.given {
 		r := p.records[i]
 		if g.Inventories != nil {
-			r.inventories, err = checkInventories(field(i, ""), g.Inventories)
+			r.inventories, err = checkInventories(field(i, ""), r.inventories, g.Inventories)
 			if err != nil {
 				return err
 			}
