@@ -189,13 +189,16 @@ type GPUUsage struct {
 	DriverSeconds int64 `json:"driver_seconds,omitempty"`
 }
 
-// PoolStatus describes one class of a provider that belongs to no machine, such as licences.
+// PoolStatus describes one class of a provider that belongs to no machine, such as licences, or any numbered
+// inventory.
 type PoolStatus struct {
 	Provider      string `json:"provider"` // UUID
 	Name          string `json:"name"`
 	ResourceClass string `json:"resource_class"`
 	Capacity      int64  `json:"capacity"`
 	Used          int64  `json:"used"`
+	// IDs has the ranges of a numbered inventory, as in Inventory.
+	IDs string `json:"ids,omitempty"`
 	// Reserved is how much of the rest is kept for waiting claims.
 	Reserved int64 `json:"reserved,omitempty"`
 	// Reason says why the pool is out of service, if it is.
@@ -207,6 +210,8 @@ type PoolStatus struct {
 
 // PoolShare is what one claim has of a pool.
 type PoolShare struct {
-	Amount int64        `json:"amount"`
+	Amount int64 `json:"amount"`
+	// IDs lists the claim's first 8 ids in a numbered pool, separated by commas. Amount counts all of them.
+	IDs    string       `json:"ids,omitempty"`
 	Holder StatusHolder `json:"holder"`
 }

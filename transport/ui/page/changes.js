@@ -1,6 +1,6 @@
 // What changes now, and what was.
 
-import { h, ago, amount, link, number, plural, providerLink, table, update } from './dom.js';
+import { h, ago, amount, idList, link, number, plural, providerLink, table, update } from './dom.js';
 import { ask, follow, ignore, pause } from './api.js';
 import { keep, keepCheckingNode } from './refresh.js';
 import { command } from './command.js';
@@ -89,21 +89,41 @@ function claimsOf(changes, over) {
     if (v.field === 'until') why.set(v.consumer, ': its time limit was reached');
   }
   const claims = Map.groupBy(changes.filter((v) => v.kind === 'allocation'), (v) => `${v.consumer} ${v.provider}`);
-  const alike = Map.groupBy(claims.values(), (all) => [all[0].consumer, ...all.map((v) => `${v.class} ${v.before} ${v.after}`)].join());
+  const ids = Map.groupBy(changes.filter((v) => v.kind === 'id'), inventoryOf);
+  const alike = Map.groupBy(claims.values(), (all) => [all[0].consumer, all.some((v) => ids.has(inventoryOf(v))) && all[0].provider, ...all.map((v) => `${v.class} ${v.before} ${v.after}`)].join());
   return [...alike.values()].map((same) => () => {
     const [all] = same, { consumer } = all[0], shown = same.slice(0, providers).map(([{ name, provider }]) => name || provider);
     const takes = all.every((v) => v.before === undefined), gives = all.every((v) => v.after === undefined);
-    const what = all.map((v) => `${v.class} ${takes || gives ? amount(v.class, Number(v.after ?? v.before)) : `${v.before ?? 0} → ${v.after ?? 0}`}`).join(', ');
+    const what = all.map((v) => `${v.class} ${takes || gives ? amount(v.class, Number(v.after ?? v.before)) : `${v.before ?? 0} → ${v.after ?? 0}`}${idsNote(ids.get(inventoryOf(v)), takes || gives)}`).join(', ');
     return h('div', {}, link('projects', { consumer }, names.get(consumer) || consumer), projects.has(consumer) ? ` of ${projects.get(consumer)}` : '',
       takes ? ' takes ' : gives ? ' releases ' : ' changes ', h('b', {}, what), takes || gives ? ' of ' : ' on ', same.length > 1 ? 'each of ' : '',
       shown.map((name, i) => [i ? ', ' : '', providerLink(name)]), same.length > shown.length ? ` and ${number(same.length - shown.length)} more` : '', why.get(consumer) || '');
   });
 }
 
+/** @typedef {{kind: string, consumer?: string, provider?: string, class?: string, before?: string, after?: string}} Change */
+
+/** @type {(change: Change) => string} a key for the consumer and the inventory that a change concerns */
+const inventoryOf = (v) => `${v.consumer} ${v.provider} ${v.class}`;
+
+/**
+ * idsNote lists the ids that an allocation has gained or lost.
+ * @param {Change[] | undefined} changes
+ * @param {boolean} unsigned whether the sentence already says which of the two
+ * @returns {string}
+ */
+function idsNote(changes, unsigned) {
+  if (!changes) return '';
+  const sign = (v) => (v.after === undefined ? '−' : '+');
+  return ` (${idList(changes.map((v) => (unsigned ? '' : sign(v)) + (v.after ?? v.before)))})`;
+}
+
 // othersOf tells every other value before and after.
 function othersOf(changes) {
   const claiming = new Set(changes.filter((v) => v.kind === 'allocation').map((v) => v.consumer));
-  return changes.filter((v) => v.kind !== 'allocation' && !(v.kind === 'consumer' && claiming.has(v.consumer))).map((v) => () => {
+  const resized = new Set(changes.filter((v) => v.kind === 'allocation').map(inventoryOf));
+  const inClaim = (v) => v.kind === 'allocation' || (v.kind === 'id' && resized.has(inventoryOf(v)));
+  return changes.filter((v) => !inClaim(v) && !(v.kind === 'consumer' && claiming.has(v.consumer))).map((v) => () => {
     const named = { provider: 'provider', class_name: 'resource class', trait_name: 'trait' }[v.kind];
     const name = v.after ?? v.before;
     if (named && (v.field || 'name') === 'name' && !(v.before && v.after)) {
@@ -114,6 +134,7 @@ function othersOf(changes) {
     }
     const of = [v.name || v.provider || v.consumer, v.class, v.field].filter(Boolean).join(' ');
     const change = v.before === undefined ? `+ ${v.after ?? ''}` : v.after === undefined ? `− ${v.before}` : `${v.before} → ${v.after}`;
-    return h('div', {}, h('span', { class: 'kind' }, v.kind.replaceAll('_', ' ')), ` ${of} `, h('b', {}, change));
+    return h('div', {}, h('span', { class: 'kind' }, v.kind.replaceAll('_', ' ')), ` ${of} `, h('b', {}, change),
+      v.kind === 'id' && [' for ', link('projects', { consumer: v.consumer }, v.consumer)]);
   });
 }

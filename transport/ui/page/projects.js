@@ -1,6 +1,6 @@
 // Who has it: projects with what they hold, then the claims of one.
 
-import { h, address, ago, amount, amounts, ends, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
+import { h, address, ago, amount, amounts, ends, idList, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
 import { ask, ignore, Refused } from './api.js';
 import { keep } from './refresh.js';
 
@@ -76,9 +76,22 @@ export function holdings(consumers, projects = false) {
   });
   const classes = commonest(sums), ending = consumers.some((c) => c.until || c.lease_seconds);
   return table(['Consumer', ...classes.map((c) => '>' + c), ...(projects ? ['Project'] : []), 'User', 'Type', 'Claimed', ...(ending ? ['Ends'] : [])], consumers.map((c, i) => [
-    link('projects', { consumer: c.uuid }, labelOf(c, c.uuid) || c.uuid), ...classes.map((cls) => (sums[i][cls] ? amount(cls, sums[i][cls]) : '')),
+    link('projects', { consumer: c.uuid }, labelOf(c, c.uuid) || c.uuid), ...classes.map((cls) => holding(c, cls, sums[i][cls])),
     ...(projects ? [link('projects', { project: c.project }, c.project)] : []), personOf(c), c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
   ]));
+}
+
+/**
+ * holding is what a consumer has of a class: its ids, or else the amount.
+ * @param {{allocations: {ids?: Record<string, string[]>}[]}} consumer
+ * @param {string} cls
+ * @param {number} [total] the amount on all providers
+ * @returns {string}
+ */
+function holding({ allocations }, cls, total) {
+  const ids = allocations.flatMap((a) => a.ids?.[cls] || []);
+  if (ids.length) return idList(ids, total, 3);
+  return total ? amount(cls, total) : '';
 }
 
 // consumerOf reads a consumer by its name or UUID.
@@ -96,7 +109,7 @@ async function one(place, name, signal) {
     h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', labelOf(c, c.uuid) || c.uuid),
     h('h1', {}, c.name || 'Consumer', ' ', h('small', {}, h('code', {}, c.uuid))),
     h('p', {}, `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
-    table(['Provider', 'Holds'], c.allocations.map((a, i) => [providerLink(names[i]), amounts(a.resources)])),
+    table(['Provider', 'Holds'], c.allocations.map((a, i) => [providerLink(names[i]), amounts(a.resources, a.ids)])),
     h('p', {}, link('changes', { target: c.uuid }, 'History')));
   return { index, about: { consumer: c.uuid } };
 }

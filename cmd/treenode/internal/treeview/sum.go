@@ -52,6 +52,7 @@ func addInventories(sum, inventories map[string]wire.InventoryUsage) map[string]
 			sum[class] = i
 			continue
 		}
+		s.IDs = "" // ranges do not add up
 		s.Total += i.Total
 		s.Reserved += i.Reserved
 		s.Used += i.Used

@@ -23,8 +23,8 @@ const farmSyntax = "  providers:\n  - name: rack-1\n    children:\n    - name: h
 	"      - {name: host-1-gpu-0, inventories: {PGPU: 1}}\n      - {name: host-1-gpu-1, inventories: {PGPU: 1}}"
 
 const farmFileHelp = "A provider is identified by its name, or by its uuid if it has one. To place it, list it under its parent's\n" +
-	"children, or give its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. Files for\n" +
-	"\"provider populate\" work too.\n\n" + farmSyntax
+	"children, or give its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. To number\n" +
+	"its units, write {ids: [100-2099, 3000]} or {ids: [10.8.0.0/20]}. Files for \"provider populate\" work too.\n\n" + farmSyntax
 
 // applyFlags holds the flags of apply and diff.
 type applyFlags struct {

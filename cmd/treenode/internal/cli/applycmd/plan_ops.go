@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/confusable"
@@ -22,7 +23,9 @@ func sizeOf(o *wire.Op) size {
 	resources := o.AddResources
 	switch {
 	case o.PutInventories != nil:
-		bytes += inventoryBytes * len(o.PutInventories.Inventories)
+		for _, i := range o.PutInventories.Inventories {
+			bytes += inventoryBytes + rangesBytes(i.IDs)
+		}
 	case o.RemoveInventories != nil:
 		count(o.RemoveInventories.Classes)
 	case o.RemoveTraits != nil:
@@ -44,10 +47,18 @@ func sizeOf(o *wire.Op) size {
 func guardBytes(has *wire.ProviderHas) int {
 	const fixedBytes = 32
 	bytes := fixedBytes + len(has.Name) + stringsBytes(has.Traits) + stringsBytes(has.Aggregates) + devicesBytes(has.Resources)
-	for class := range has.Inventories {
-		bytes += inventoryBytes + stringBytes + len(class)
+	for class, i := range has.Inventories {
+		bytes += inventoryBytes + rangesBytes(i.IDs) + stringBytes + len(class)
 	}
 	return bytes + 2*stringsBytes(has.Classes) // each may be in MaxUsed too
+}
+
+// rangesBytes returns the packed size of an inventory's ids, which has 32 bytes for each range.
+func rangesBytes(ids string) int {
+	if ids == "" {
+		return 0
+	}
+	return stringBytes + 32*(1+strings.Count(ids, ","))
 }
 
 func stringsBytes(all []string) (bytes int) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -129,7 +130,11 @@ func treeHolders(ctx context.Context, s *session.Session, providers []wire.Provi
 		for _, a := range c.Allocations {
 			for class := range a.Resources {
 				key := treeview.Inventory{Provider: a.Provider, Class: class}
-				holders[key] = append(holders[key], c.Label())
+				label := c.Label()
+				if ids := a.IDs[class]; len(ids) > 0 {
+					label += " (" + treeview.ShortRanges(strings.Join(ids, ",")) + ")"
+				}
+				holders[key] = append(holders[key], label)
 			}
 		}
 	}

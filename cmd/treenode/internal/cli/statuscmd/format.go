@@ -43,7 +43,7 @@ func format(status *wire.Status, filter client.StatusFilter, l layout) string {
 	join := func(sections ...string) string {
 		return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
 	}
-	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.pools()), join(s.waiting()+s.waitingOutside(), s.notes()), l.height)
+	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.countedPools(), s.numberedPools(), s.omittedPools()), join(s.waiting()+s.waitingOutside(), s.notes()), l.height)
 }
 
 func (s screen) emptyMessage() string {
@@ -352,45 +352,6 @@ func (s screen) unclaimed() string {
 		rows = append(rows, slices.Concat([]string{u.Host}, s.holderCells(&u.Holder, false), s.claimCells(&u.Holder, false)))
 	}
 	return "Other jobs without a claim:\n" + s.table(rows)
-}
-
-func (s screen) pools() string {
-	if len(s.Pools) == 0 {
-		return ""
-	}
-	header := []string{"POOL", "CLASS", "AMOUNT", "USER", "RUNNING", "ENDS"}
-	rows := [][]string{append(header, s.claimHeader()...)}
-	if s.filter.Free {
-		rows[0] = []string{"POOL", "CLASS", "AMOUNT", "STATE"}
-	}
-	for _, p := range s.Pools {
-		add := func(amount string, cells ...string) {
-			rows = append(rows, append([]string{p.Name, strings.TrimPrefix(p.ResourceClass, "CUSTOM_"), amount}, cells...))
-		}
-		listed := int64(0)
-		for _, share := range p.Shares {
-			listed += share.Amount
-			add(render.Number(share.Amount), append(s.holderCells(&share.Holder, true), s.claimCells(&share.Holder, true)...)...)
-		}
-		everyone := s.filter.OwnerFilter == client.OwnerFilter{}
-		if p.More && everyone {
-			add(render.Number(p.Used-listed), "other claims")
-		} else if p.More {
-			add("", "and more claims")
-		}
-		if p.Reserved > 0 && everyone && !s.filter.Free {
-			add(render.Number(p.Reserved), "reserved for waiting jobs")
-		}
-		if free := fmt.Sprintf("%d of %d", max(0, p.Capacity-p.Used-p.Reserved), p.Capacity); everyone && p.Reason != "" {
-			add(free, "out of service: "+p.Reason)
-		} else if everyone {
-			add(free, "free")
-		}
-	}
-	if s.OmittedPools > 0 {
-		rows = append(rows, []string{"and " + phrase.Count(s.OmittedPools, "more pool")})
-	}
-	return s.table(rows)
 }
 
 // hasEndlessClaim reports whether a listed claim has neither an end nor a lease.

@@ -30,6 +30,7 @@ func TestCommandGetsTheGPUsOfItsJob(t *testing.T) {
 		{nvidia, "docker run --privileged=false img", "docker run --privileged=false " + added + "img"},
 		{nvidia, "docker run --gpus driver=nvidia,all,capabilities=video img", `docker run --gpus "device=GPU-a,GPU-b",driver=nvidia,capabilities=video ` + variables + label + "img"},
 		{nvidia + " TREENODE_JOB_ID=a TREENODE_PART=2", "docker run img", "docker run " + gpus + variables + "--env TREENODE_JOB_ID=a --env TREENODE_PART=2 " + label + "img"},
+		{nvidia + " TREENODE_IDS_CUSTOM_VLAN=1,2", "docker run img", "docker run " + gpus + variables + "--env TREENODE_IDS_CUSTOM_VLAN=1,2 " + label + "img"},
 		{nvidia, "docker run -e HF_TOKEN=abc img", "docker run -e HF_TOKEN=abc " + added + "img"},
 		{nvidia + " TREENODE_PART=2", "docker run img", "docker run " + gpus + variables + "--env TREENODE_PART=2 " + label + "img"},
 		{

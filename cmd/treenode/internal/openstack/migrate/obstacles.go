@@ -75,6 +75,7 @@ func (p *planner) obstacles() Obstacles {
 			}
 		}
 	}
+	found = append(found, p.idObstacles()...)
 	if !p.options.Prune {
 		found = slices.Concat(found, p.aggregateNames.obstacles(), p.consumerNames.obstacles())
 	}

@@ -1,0 +1,28 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/idset"
+)
+
+func TestNumberedInventoryOfMachineIsPool(t *testing.T) {
+	ranges, err := idset.ParseRanges("1-20")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFarm(t)
+	f.add("host", "", "VCPU", 8, "COMPUTE_NODE")
+	f.apply(tree.PutInventories{Provider: tree.ByUUID(idOf("host")), Inventories: []tree.InventoryOf{
+		{Class: "IPV4_ADDRESS", Inventory: tree.Inventory{Total: 20, MinUnit: 1, MaxUnit: 20, StepSize: 1, Ratio: tree.One}, IDs: ranges},
+	}})
+	f.claim("eva", "host", "IPV4_ADDRESS", 10)
+	pools := Build(f.state, Filter{}).Pools
+	if len(pools) != 1 || pools[0].IDs != "1-20" || len(pools[0].Shares) != 1 {
+		t.Fatalf("got the pools %+v, want only the ids 1-20, with one share", pools)
+	}
+	if got, want := pools[0].Shares[0], "1,2,3,4,5,6,7,8"; got.IDs != want || got.Amount != 10 {
+		t.Errorf("got the share %+v, want 10 ids, of which the first are %s", got, want)
+	}
+}
