@@ -10,32 +10,42 @@ import (
 // Each has inventories summed over itself and all its descendants. The map below
 // gives the number of descendants by UUID.
 func Sum(providers []wire.Provider, depth int) (upper []wire.Provider, below map[string]int) {
-	parents := make(map[string]string, len(providers))
-	for _, p := range providers {
-		parents[p.UUID] = p.Parent
+	known := make(map[string]bool, len(providers))
+	children := map[string][]*wire.Provider{}
+	for i := range providers {
+		p := &providers[i]
+		known[p.UUID] = true
+		children[p.Parent] = append(children[p.Parent], p)
 	}
+	levels := make(map[string]int, len(providers))
 	sums := make(map[string]map[string]wire.InventoryUsage, len(providers))
 	below = map[string]int{}
-	for _, p := range providers {
-		level := -1
-		seen := map[string]bool{}
-		for ancestor := p.UUID; !seen[ancestor]; ancestor = parents[ancestor] {
-			if _, known := parents[ancestor]; !known {
-				break
-			}
-			seen[ancestor] = true
-			level++
-			sums[ancestor] = addInventories(sums[ancestor], p.Inventories)
-			if ancestor != p.UUID {
-				below[ancestor]++
+	var visit func(p *wire.Provider, level int)
+	visit = func(p *wire.Provider, level int) {
+		levels[p.UUID] = level
+		sum := addInventories(nil, p.Inventories)
+		for _, child := range children[p.UUID] {
+			if _, visited := levels[child.UUID]; !visited {
+				visit(child, level+1)
+				sum = addInventories(sum, sums[child.UUID])
+				below[p.UUID] += 1 + below[child.UUID]
 			}
 		}
-		if level <= depth {
-			upper = append(upper, p)
+		sums[p.UUID] = sum
+	}
+	for i := range providers {
+		if !known[providers[i].Parent] {
+			visit(&providers[i], 0)
 		}
 	}
-	for i := range upper {
-		upper[i].Inventories = sums[upper[i].UUID]
+	for i, p := range providers {
+		if _, visited := levels[p.UUID]; !visited { // in a cycle, which the store never has
+			visit(&providers[i], 0)
+		}
+		if levels[p.UUID] <= depth {
+			p.Inventories = sums[p.UUID]
+			upper = append(upper, p)
+		}
 	}
 	return upper, below
 }
