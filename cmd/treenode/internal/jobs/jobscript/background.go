@@ -1,6 +1,7 @@
 package jobscript
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ const viewers = "awk cat cut du egrep grep head less ls more sort stat tac tail 
 // maxPeekDelay is the longest sleep after which a script is taken to look at how its work has started.
 const maxPeekDelay = 5 * time.Minute
 
+// maxBriefPause is the longest sleep before "kill $!" that is not taken for the time limit of all work in the background.
+const maxBriefPause = 10 * time.Second
+
 // maxStagger is how long a script may pause between the starts of its work.
 const maxStagger = time.Hour
 
@@ -44,6 +48,21 @@ type work struct {
 	slept time.Duration
 	// awaited is set for a sleep that is the time limit of this work, unless the script then reports on the work.
 	awaited *work
+	// earlier is the work in the background that "kill $!" would leave running. It is this work if a monitor was started after it.
+	earlier *work
+	// isSpared is set if the script has killed a later program, but not this work.
+	isSpared bool
+}
+
+// runsAt reports whether the work, which may be nil, has been started in the background on every way to a statement.
+func (w *work) runsAt(at place) bool {
+	return w != nil && w.inBackground && strings.HasPrefix(at.branch, w.at.branch)
+}
+
+// replacesInput reports whether a redirection takes standard input away from the user.
+func (s *shell) replacesInput(r *syntax.Redirect) bool {
+	isInput := strings.HasPrefix(r.Op.String(), "<") && (r.N == nil || r.N.Value == "0")
+	return isInput && r.Op != syntax.DplIn && !isListed("/dev/tty /dev/stdin", s.literal(r.Word.Parts))
 }
 
 // isMonitor reports whether a statement only reports on the machine or on a log.
@@ -70,13 +89,12 @@ func isFollowOption(arg string) bool {
 
 // noteWork follows a command that is no function. last is the word of its last argument.
 func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
-	killsLast := mentions(last, "!")
 	switch name := filepath.Base(args[0]); {
 	case name == "sleep":
 		s.noteSleep(at, args[len(args)-1])
-	case name == "kill" && (s.pauses > 0 || killsLast) && !slices.Contains(args, "-0"): // as in "server & sleep 30; kill $pid"
-		s.noteForeground(at)
-	case name == "read" && s.job.HasInput: // the user decides when the job ends
+	case name == "kill" && !slices.Contains(args, "-0"):
+		s.noteKill(at, args, mentions(last, "!"))
+	case name == "read" && s.job.HasInput && !at.hasOtherInput: // the user decides when the job ends
 		s.noteForeground(at)
 	case name == "exec" && len(args) == 1: // it only redirects
 	case name == "tail" && slices.ContainsFunc(args, isFollowOption):
@@ -90,6 +108,22 @@ func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
 		s.notePeek()
 	case !isListed(builtins, args[0]):
 		s.noteForeground(at)
+	}
+}
+
+// noteKill follows a kill, which may end the work in the background on purpose. killsLast is set if its last argument is $!.
+func (s *shell) noteKill(at place, args []string, killsLast bool) {
+	w := cmp.Or(s.lastWork, &work{}) // a function begins without work
+	killsOthers := slices.ContainsFunc(args[:len(args)-1], func(arg string) bool { return strings.ContainsAny(arg, unknown+"%") })
+	switch {
+	case killsLast && !killsOthers && w.earlier != nil && w.slept <= maxBriefPause: // as in "train & monitor & kill $!"
+		s.lastWork = w.earlier
+		s.lastWork.earlier, s.lastWork.isSpared = s.lastWork, true
+		s.lastWork.slept = max(s.lastWork.slept, w.slept)
+	case killsLast || s.pauses > 0 || w.isSpared: // as in "server & sleep 30; kill $pid"
+		s.noteForeground(at)
+	default: // it may have killed the earlier work
+		w.earlier = nil
 	}
 }
 

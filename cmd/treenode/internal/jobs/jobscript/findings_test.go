@@ -33,6 +33,7 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"train & sleep 3; tail log", "train & sleep 60; cat log | grep -i error; ls", "train & head -n 5 log", "train & sleep 10", "nohup train & sleep 30",
 			"train & timeout 30 tail -f log", "train & sed -n 1,5p log", "train & sleep 20; echo x", "train & sleep 2m; nvidia-smi",
 			`train & echo "$(wc -l <log)"`, "train & nvidia-smi -l 1 >gpu.log &",
+			"train & monitor & kill $!", "train & nvidia-smi -l 1 >log & sleep 5; kill -9 $!", "train & a & kill $!; b & kill $!",
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
@@ -42,6 +43,8 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"while sleep 1; do date; done >log & sleep 12; tail log", "server & sleep 8h; echo x", "server & sleep 30; echo x; kill $!",
 			"server & grep ready log; kill $!", "case a in a) monitor & train;; b) train & ;; esac",
 			"monitor & sleep 12", "a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
+			"a & p=$!; b & kill $p $!", "a & p=$!; b & kill $p; kill $!", "a & p=$!; b & kill $!; kill $p", "a & kill $!; b & kill $!", "a & b & kill %1 $!",
+			"train & monitor & kill $!; wait", "stop() { kill $!; }; server & stop", "server & sleep 2; client & sleep 30; kill $!", "if [ -e x ]; then a & else b & fi; kill $!",
 			"nap() { sleep 1; }; nap; train & until [ -e end ]; do nap; done", "train & while pgrep train; do date; sleep 1; done",
 		},
 	} {
@@ -50,7 +53,14 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 		}
 	}
 	expect(t, Job{Args: []string{"bash", "start.sh"}, HasInput: true}, `warning: add "wait"`)
-	expect(t, Job{Args: []string{"bash", "-c", "server & read -p 'Enter ends the job'"}, HasInput: true}, "")
+	for want, reads := range map[string][]string{
+		`warning: add "wait"`: {"read x <file", "echo a | read x", "read x <<<a", "while read x; do echo $x; done <log"},
+		"":                    {"read -p 'Enter ends the job'", "read x </dev/tty", "read x 3<file", "read x <&3", "read x <file; read y"},
+	} {
+		for _, read := range reads {
+			expect(t, Job{Args: []string{"bash", "-c", "server & " + read}, HasInput: true}, want)
+		}
+	}
 }
 
 func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {

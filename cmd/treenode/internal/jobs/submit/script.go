@@ -67,7 +67,7 @@ func (b *Batch) findShellScript(job *order.Job) *order.ShellScript {
 
 // readScript returns nil for a file that is missing, empty, too large or not a regular file. An earlier job may still write it.
 func readScript(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > jobscript.MaxBytes {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > jobscript.MaxStoredBytes {
 		return nil
 	}
 	text, err := os.ReadFile(path)
