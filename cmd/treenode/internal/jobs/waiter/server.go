@@ -172,6 +172,7 @@ func (s *server) run(ctx context.Context, listener Listener) error {
 		case s.isIdle() && s.stranded.Load():
 			return errors.New("some orders cannot be read; the next waiter tries again")
 		case s.isIdle():
+			s.dir.prune(s.filesInUse) // no command may follow for a long time
 			return nil
 		case !errors.Is(err, os.ErrDeadlineExceeded): // the process may be out of file descriptors
 			sleep.For(ctx, idleFor)
