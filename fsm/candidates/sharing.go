@@ -2,6 +2,7 @@ package candidates
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -20,8 +21,7 @@ func (p *plan) findSharing(whole bool) {
 	}
 	p.sharingTrait = trait
 	rooms := make([]room, len(p.classes))
-	p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
-		provider, _ := p.state.ByNumber(number)
+	for provider := range p.sharingProviders(trait) {
 		index := int32(len(p.sharing)) //nolint:gosec // provider numbers have 32 bits
 		p.loadRooms(provider, rooms)
 		s := sharingProvider{provider: provider, fits: make([]bool, len(p.kinds))}
@@ -36,21 +36,41 @@ func (p *plan) findSharing(whole bool) {
 		if fitsAny {
 			p.addSharing(s)
 		}
-		return true
-	})
+	}
 }
 
-// includeAllSharing registers all sharing providers, including those with no free
+// sharingProviders iterates over the providers with the sharing trait, in the order of their numbers. If only
+// their inventories can matter, it skips those without a requested class, and does not read many ids of another class.
+func (p *plan) sharingProviders(trait uint32) iter.Seq[tree.Provider] {
+	onlyInventories := len(p.requirements) == 0 && !slices.ContainsFunc(p.kinds, func(k kind) bool { return len(k.needs) == 0 })
+	narrowed := p.state.Narrow()
+	narrowed.Among(p.state.IndexOfTrait(trait))
+	if onlyInventories {
+		byClass := make([]tree.Index, len(p.classes))
+		for i, c := range p.classes {
+			byClass[i] = p.state.IndexOfClass(c.number)
+		}
+		narrowed.Among(byClass...)
+	}
+	return func(yield func(tree.Provider) bool) {
+		for provider := range narrowed.Providers(0) {
+			hasClass := func(c class) bool { _, _, ok := provider.FreeOf(c.number); return ok }
+			if provider.HasTraitNumber(trait) && (!onlyInventories || slices.ContainsFunc(p.classes, hasClass)) && !yield(provider) {
+				return
+			}
+		}
+	}
+}
+
+// includeAllSharing registers all of sharingProviders, including those with no free
 // capacity.
 func (p *plan) includeAllSharing() {
 	fitting := p.sharing
 	p.sharing, p.sharedBy = nil, nil
 	if trait, ok := p.state.TraitNumber(sharingTrait); ok {
-		p.state.IndexOfTrait(trait).Each(0, func(number uint32) bool {
-			provider, _ := p.state.ByNumber(number)
+		for provider := range p.sharingProviders(trait) {
 			p.addSharing(sharingProvider{provider: provider})
-			return true
-		})
+		}
 	}
 	for _, k := range p.kinds { // their indexes must lead to the same providers as before
 		for i, old := range k.shared {

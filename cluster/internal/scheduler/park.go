@@ -3,7 +3,6 @@ package scheduler
 import (
 	"slices"
 
-	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/holdrule"
 )
@@ -19,10 +18,65 @@ import (
 
 // A parking says when a parked group must be active again.
 type parking struct {
-	// path is the top of the group's pool, and its ancestors.
+	// path is the top of the group's pool, and its ancestors. top is the number of the first.
 	path []tree.UUID
-	// providers is as in Claim.numProviders. A new provider may be outside the pool.
-	providers int64
+	top  uint32
+	// classes are those of the group, and providers is how many providers have them. A new one may be outside the pool.
+	classes   []uint32
+	providers int
+}
+
+// A poolChecker checks many pools of one state.
+type poolChecker struct {
+	state   *tree.State
+	walker  tree.TwinWalker
+	members []tree.Provider
+	counts  map[uint32]int // the providers of each class
+}
+
+func newPoolChecker(s *tree.State) *poolChecker {
+	return &poolChecker{state: s, walker: tree.TwinWalker{Enough: oneTwin}, counts: map[uint32]int{}}
+}
+
+// parkingIn returns the parking for a claim in a pool, and reports whether that is full.
+func (k *poolChecker) parkingIn(top tree.Provider, c *Claim) (p parking, full bool) {
+	p = parking{path: pathOf(top), top: top.Number()}
+	for _, res := range c.amounts {
+		if class, known := k.state.ClassNumber(res.Class); known {
+			p.classes = append(p.classes, class)
+		}
+	}
+	p.providers = k.count(p.classes)
+	return p, k.isFull(&p)
+}
+
+func (k *poolChecker) count(classes []uint32) (providers int) {
+	for _, class := range classes {
+		if _, known := k.counts[class]; !known {
+			k.counts[class] = k.state.IndexOfClass(class).Len()
+		}
+		providers += k.counts[class]
+	}
+	return providers
+}
+
+// isFull reports whether a pool has claims for the classes, and nothing free of them that is in service.
+func (k *poolChecker) isFull(p *parking) (hasClaims bool) {
+	top, exists := k.state.ByNumber(p.top)
+	if !exists {
+		return false
+	}
+	k.members = k.walker.AppendSubtree(top, k.members[:0])
+	for _, member := range k.members {
+		for _, class := range p.classes {
+			free, capacity, _ := member.FreeOf(class)
+			if free > 0 && !k.state.Service().Out(member) {
+				return false
+			}
+			hasClaims = hasClaims || free < capacity
+		}
+	}
+	return hasClaims
 }
 
 // IsLock reports whether the claim is for locks alone.
@@ -40,13 +94,16 @@ func ClaimsOnlyLocks(txn tree.Txn) bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(a tree.AllocationOf) bool { return a.Class != holdrule.LockClass })
 }
 
-// heldLock returns the only provider that can serve a claim, if that is a lock which is held.
-func (r *Round) heldLock(c *Claim) (lock tree.Provider, ok bool) {
+// heldLock returns the parking for a claim that only one provider can serve, if that is a lock which is held.
+func (r *Round) heldLock(c *Claim) (_ parking, held bool) {
 	if !c.IsLock() || c.isInJob() {
-		return lock, false
+		return parking{}, false
 	}
 	lock, exists := r.real.Find(tree.ByUUID(c.Below()))
-	return lock, exists && standsAlone(lock) && len(lock.Aggregates()) == 0 && c.findsFull(r.real, lock.UUID())
+	if !exists || !standsAlone(lock) || len(lock.Aggregates()) > 0 {
+		return parking{}, false
+	}
+	return r.pools.parkingIn(lock, c)
 }
 
 // standsAlone reports whether a provider has neither a parent nor children.
@@ -55,30 +112,6 @@ func standsAlone(p tree.Provider) bool {
 		return false
 	}
 	return p.IsRoot()
-}
-
-// findsFull reports whether a subtree has a class of the claim, but nothing free of its classes that is in service.
-func (c *Claim) findsFull(s *tree.State, pool tree.UUID) bool {
-	top, exists := s.Find(tree.ByUUID(pool))
-	hasClass := false
-	return exists && !anyBelow(top, func(p tree.Provider) bool {
-		return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool {
-			inventory, _ := p.Inventory(res.Class)
-			hasClass = hasClass || inventory.Used > 0
-			return inventory.Used < inventory.Capacity() && !s.Service().Out(p)
-		})
-	}) && hasClass
-}
-
-// numProviders counts the providers of the claim's classes. It is 0 for a lock, because locks come and go all the time.
-func (c *Claim) numProviders(s *tree.State) (n int64) {
-	if c.IsLock() {
-		return 0
-	}
-	for _, res := range c.amounts {
-		n += numWithClass(s, res.Class)
-	}
-	return n
 }
 
 // needsShare reports whether a limit of a claim is too low for all waiting claims together.
@@ -99,11 +132,13 @@ func (r *Round) parkIfFull(e *Entry) {
 	isActiveRival := func(res *reservation) bool {
 		return res.owner.group != e.group && !r.isParked(res.owner.group) && res.owner.claim.competes(c)
 	}
-	if sh.reserved == nil || ((sh.reserved.behind || sh.reserved.owner != e) && slices.ContainsFunc(r.inForce, isActiveRival)) {
+	if res := sh.reserved; res != nil && (res.behind || res.owner != e) && slices.ContainsFunc(r.inForce, isActiveRival) {
 		return
 	}
-	if top, ok := r.poolOf(c); ok && c.findsFull(r.real, top.UUID()) && !r.needsShare(r.base, c) {
-		r.park(e.group, parking{pathOf(top), c.numProviders(r.real)})
+	if top, ok := r.poolOf(c); ok && !r.needsShare(r.base, c) {
+		if p, full := r.pools.parkingIn(top, c); full {
+			r.park(e.group, p)
+		}
 	}
 }
 
@@ -141,7 +176,8 @@ func (r *Round) activateFreed(last *Round) {
 	changed := last == nil || last.real != r.real
 	for g, p := range r.parked {
 		c := g.entries[0].claim
-		if r.needsShare(r.base, c) || (changed && (c.numProviders(r.real) != p.providers || !c.findsFull(r.real, p.path[0]))) {
+		mayHaveRoom := changed && (!r.pools.isFull(&p) || (!c.IsLock() && r.pools.count(p.classes) != p.providers)) // locks come and go all the time
+		if mayHaveRoom || r.needsShare(r.base, c) {
 			r.activate(g)
 			r.activateRivals(g.entries[0])
 		}

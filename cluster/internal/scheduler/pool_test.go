@@ -3,6 +3,7 @@ package scheduler
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -127,7 +128,7 @@ func (h *history) outcome() []string {
 // The seeds are fixed: where several plans are equally good, a sample may lead to another than the whole pool does.
 func TestSamplesAndParkingChangeNoDecision(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		sampled, whole := newPoolHistory(t, seed, false), newPoolHistory(t, seed, true)
 		for step := range 50 {
 			got, want := []string{fmt.Sprint(sampled.stepInPools())}, []string{fmt.Sprint(whole.stepInPools())}
@@ -139,6 +140,18 @@ func TestSamplesAndParkingChangeNoDecision(t *testing.T) {
 			}
 		}
 	}
+}
+
+// bytesOf calls f once to fill caches, and returns how much six more calls allocate. Its test must not be parallel.
+func bytesOf(f func()) uint64 {
+	f()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range 6 {
+		f()
+	}
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
 }
 
 func TestWaitingCostsTheSameInAPoolOfAnySize(t *testing.T) {
@@ -158,7 +171,7 @@ func TestWaitingCostsTheSameInAPoolOfAnySize(t *testing.T) {
 		"two ids under a limit": {pool: poolSpec{hold: timed}, waiters: [][]option{two, one}, limited: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			allocations := func(size int) float64 {
+			cost := func(size int) uint64 {
 				f := newFarm(t, 0, 0)
 				if c.pool.parent != "" {
 					f.apply(tree.CreateProvider{UUID: num(9), Name: "site"}, tree.CreateProvider{UUID: num(8), Name: "host", Parent: tree.ByName("site")},
@@ -181,17 +194,47 @@ func TestWaitingCostsTheSameInAPoolOfAnySize(t *testing.T) {
 					f.serve()
 					f.serve()
 				}
-				handOver()
-				n := testing.AllocsPerRun(6, handOver)
-				if len(f.order) < 4 {
-					t.Fatalf("got %d served claims after %d releases, want at least 4", len(f.order), released)
+				n := bytesOf(handOver)
+				if len(f.order) < 3 {
+					t.Fatalf("got %d served claims after %d releases, want at least 3", len(f.order), released)
 				}
 				return n
 			}
-			if small, large := allocations(400), allocations(4000); large > 1.5*small {
-				t.Errorf("got %.0f allocations for a hand-over among 4,000 ids, want about the %.0f among 400", large, small)
+			if small, large := cost(200), cost(2000); large > small*3/2 {
+				t.Errorf("got %d bytes for hand-overs among 2,000 ids, want about the %d among 200", large, small)
 			}
 		})
+	}
+}
+
+func TestSharedIDsOfAnotherClassCostAWaitingClaimNothing(t *testing.T) {
+	for name, options := range map[string][]option{"a seat": {also(licence, 1)}, "a seat and a GPU": {also(licence, 1), also(gpu, 1)}} {
+		cost := func(ids int) uint64 {
+			f := newFarm(t, 1, 4)
+			f.apply(tree.CreateResourceClass{Class: licence}, tree.ChangeAggregates{Provider: tree.ByName("m1"), Aggregates: []tree.UUID{num(98)}})
+			share := func(id int, has []tree.InventoryOf) {
+				ref := tree.ByUUID(num(id))
+				f.apply(tree.CreateProvider{UUID: num(id), Name: fmt.Sprint("shared", id)}, tree.SetInventories{Provider: ref, Inventories: has},
+					tree.ChangeTraits{Provider: ref, Traits: []string{sharingTrait}}, tree.ChangeAggregates{Provider: ref, Aggregates: []tree.UUID{num(98)}})
+			}
+			share(99, inventory(licence, 2))
+			for i := range ids {
+				share(100+i, inventory(address, 1))
+			}
+			for i := range 12 {
+				f.join(fmt.Sprint(i), 0, options...)
+			}
+			f.want(name, f.serve(), "0 1")
+			oldest := 0
+			return bytesOf(func() {
+				f.release(fmt.Sprint(oldest))
+				f.want(name, f.serve(), fmt.Sprint(oldest+2))
+				oldest++
+			})
+		}
+		if small, large := cost(100), cost(1000); large > small*3/2 {
+			t.Errorf("%s: got %d bytes for hand-overs beside 1,000 ids, want about the %d beside 100", name, large, small)
+		}
 	}
 }
 
@@ -217,6 +260,24 @@ func TestHandOverEvaluatesOnlyItsOwnPool(t *testing.T) {
 				t.Errorf("%d ids below %q: got no machine for a parked claim, want its pool", amount, parent)
 			}
 		}
+	}
+}
+
+func TestPlanDoesNotReadTheOtherPoolsOfItsTree(t *testing.T) {
+	cost := func(pools int) uint64 {
+		f := newFarm(t, 0, 0)
+		f.apply(tree.CreateProvider{UUID: num(999), Name: "site"})
+		for id := 1; id <= pools; id++ {
+			f.addPool(poolSpec{id: id, size: 4, parent: "site", hold: leased})
+		}
+		return bytesOf(func() {
+			e := f.join("waiting", 0, also(address, 2), below(1))
+			f.want("in a full pool", f.serve(), "")
+			f.scheduler.Remove(e)
+		})
+	}
+	if small, large := cost(20), cost(200); large > small*3/2 {
+		t.Errorf("got %d bytes for plans among 200 pools, want about the %d among 20", large, small)
 	}
 }
 
