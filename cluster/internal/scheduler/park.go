@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -18,9 +19,7 @@ import (
 
 // A parking says when a parked group must be active again.
 type parking struct {
-	// path is the top of the group's pool, and its ancestors. top is the number of the first.
-	path []tree.UUID
-	top  uint32
+	top uint32 // the number of the pool's top
 	// classes are those of the group, and providers is how many providers have them. A new one may be outside the pool.
 	classes   []uint32
 	providers int
@@ -40,7 +39,7 @@ func newPoolChecker(s *tree.State) *poolChecker {
 
 // parkingIn returns the parking for a claim in a pool, and reports whether that is full.
 func (k *poolChecker) parkingIn(top tree.Provider, c *Claim) (p parking, full bool) {
-	p = parking{path: pathOf(top), top: top.Number()}
+	p = parking{top: top.Number()}
 	for _, res := range c.amounts {
 		if class, known := k.state.ClassNumber(res.Class); known {
 			p.classes = append(p.classes, class)
@@ -184,11 +183,11 @@ func (r *Round) activateFreed(last *Round) {
 	}
 }
 
-// restoreParked makes the reservations of the parked groups whose first entries are selected, in their order.
-func (r *Round) restoreParked(selects func(first *Entry, p parking) bool) {
+// restoreParked makes the reservations of those groups that are parked and whose first entries are selected, in their order.
+func (r *Round) restoreParked(groups []*group, selects func(first *Entry) bool) {
 	var entries []*Entry
-	for g, p := range r.parked {
-		if first := skip(g.entries); len(first) > 0 && g.shape.blockedIn != r.rounds && !first[0].claim.IsLock() && selects(first[0], p) {
+	for _, g := range groups {
+		if first := skip(g.entries); r.isParked(g) && len(first) > 0 && !first[0].claim.IsLock() && selects(first[0]) {
 			entries = append(entries, first[0])
 		}
 	}
@@ -206,21 +205,29 @@ func (r *Round) restoreBefore(e *Entry) {
 	if len(r.parked) == 0 {
 		return
 	}
-	var path []tree.UUID // stays empty if the entry may use any pool
+	var rivals []*group
 	if top, ok := r.poolOf(e.claim); ok {
-		path = pathOf(top)
+		rivals = r.groupsAbove(top)
+		for _, p := range e.claim.survey(top).providers[1:] {
+			rivals = append(rivals, r.subtrees[p.UUID()]...)
+		}
+	} else {
+		rivals = slices.Collect(maps.Keys(r.parked))
 	}
-	r.restoreParked(func(first *Entry, p parking) bool {
-		overlaps := len(path) == 0 || slices.Contains(path, p.path[0]) || slices.Contains(p.path, path[0])
-		return overlaps && first.compareTurn(e) < 0 && e.claim.sharesClassWith(first.claim)
-	})
+	r.restoreParked(rivals, func(first *Entry) bool { return first.compareTurn(e) < 0 && e.claim.sharesClassWith(first.claim) })
 }
 
 // restoreBehind makes the reservations of the parked groups that may wait for a running claim.
 func (r *Round) restoreBehind(c tree.Consumer) {
-	var above []tree.UUID
 	for _, a := range c.Allocations() {
-		above = append(above, pathOf(a.Provider)...)
+		r.restoreParked(r.groupsAbove(a.Provider), func(first *Entry) bool { return first.claim.wants(a.Class) })
 	}
-	r.restoreParked(func(_ *Entry, p parking) bool { return slices.Contains(above, p.path[0]) })
+}
+
+// groupsAbove returns the groups whose claims may use all of a provider's subtree.
+func (s *Scheduler) groupsAbove(p tree.Provider) (groups []*group) {
+	for _, id := range append(pathOf(p), tree.UUID{}) {
+		groups = append(groups, s.subtrees[id]...)
+	}
+	return groups
 }
