@@ -2,7 +2,6 @@ package statuscmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -80,9 +79,6 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 	var status wire.Status
 	refresh := func(ctx context.Context) error {
 		next, err := withOwnWaiting(ctx, s, o.filter)
-		if client.CodeOf(err) == wire.CodeNotFound && s.WrongPath(err) == "" {
-			return errors.New(`the node's version does not support "treenode status"; until it is upgraded, use "treenode claim list --class PGPU"`)
-		}
 		if err == nil {
 			status = next
 		}
