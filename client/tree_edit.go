@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/internal/jitter"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -63,7 +64,7 @@ func (c *Client) EditTree(ctx context.Context, provider string, edit func(*Tree)
 		if attempt == maxEditAttempts {
 			return wire.Result{}, err
 		}
-		pause(ctx, jitter.Shorten(delay)) // if ctx has ended, the next load reports that
+		sleep.For(ctx, jitter.Shorten(delay)) // if ctx has ended, the next load reports that
 		previous = conflict
 		delay = min(2*delay, c.maxBackoff)
 		if given {

@@ -141,7 +141,7 @@ func (p *plan) newNames(yield func(id, name string) bool) {
 // run it sees only the names of one step.
 func (p *plan) checkLookalikes() error {
 	check := func(seen map[string]string, id, name string) error {
-		key := confusable.NormalizeName(name)
+		key := confusable.Key(name)
 		if other := seen[key]; other != "" && other != name {
 			return cmdutil.Usagef("%s: the names %q and %q look the same: make them identical or clearly different. Nothing was changed",
 				cmp.Or(p.farm.locate(id), "aggregates"), other, name)

@@ -14,6 +14,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/sleep"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -113,9 +114,7 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 		}
 		fmt.Fprint(out, separator)
 		for {
-			select {
-			case <-time.After(o.interval):
-			case <-ctx.Done():
+			if !sleep.For(ctx, o.interval) {
 				return nil
 			}
 			err := refresh(ctx)
