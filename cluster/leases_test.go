@@ -33,8 +33,8 @@ func TestLeasesAndHeartbeatsReachTheLeader(t *testing.T) {
 		beats := []cluster.Beat{{Provider: live, Every: 1}, {Provider: dead, Every: 1}}
 		for i := range 5 {
 			n := followers[i%2]
-			if got, err := n.RenewAs(t.Context(), leases); err != nil || !slices.Equal(got.Gone, []tree.UUID{misnamed}) {
-				t.Fatalf("RenewAs() = %+v, %v; want only the other holder's claim gone", got, err)
+			if got, err := n.Renew(t.Context(), leases); err != nil || !slices.Equal(got.Gone, []tree.UUID{misnamed}) {
+				t.Fatalf("Renew() = %+v, %v; want only the other holder's claim gone", got, err)
 			}
 			for _, beat := range beats {
 				if err := n.Beat(t.Context(), beat); err != nil {
@@ -68,7 +68,7 @@ func TestLeasesAndHeartbeatsReachTheLeader(t *testing.T) {
 		simulationOf(t).SetPartitions(addrs, func(from, to string) bool { return from == leader.addr || to == leader.addr })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got, err := leader.RenewAs(ctx, leases); err == nil {
+		if got, err := leader.Renew(ctx, leases); err == nil {
 			t.Errorf("a leader without a majority has confirmed a renewal with %+v, want an error", got)
 		}
 	})

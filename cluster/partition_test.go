@@ -57,8 +57,8 @@ func TestDeposedLeaderServesNothing(t *testing.T) {
 		if index, err := old.HandlePeer(briefly(), peer.VerbReadIndex, nil); err == nil {
 			t.Errorf("a follower's read got the index %x, want an error", index)
 		}
-		if got, err := old.RenewAs(briefly(), []cluster.Lease{{Consumer: lease.Choice.Consumers[0].Consumer}}); err == nil {
-			t.Errorf("RenewAs() = %+v, want an error", got)
+		if got, err := old.Renew(briefly(), []cluster.Lease{{Consumer: lease.Choice.Consumers[0].Consumer}}); err == nil {
+			t.Errorf("Renew() = %+v, want an error", got)
 		}
 		_, err = old.Propose(briefly(), createRoot(t, "uncommitted"))
 		expectError(t, "a write", err, cluster.CodeOutcomeUnknown)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm"
-	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/memberlist"
 )
 
@@ -35,12 +34,3 @@ func (n *Node) CutOff() bool { return false }
 
 // Stats returns only the status, because nothing is measured.
 func (n *Node) Stats() cluster.Stats { return cluster.Stats{Status: n.Status()} }
-
-// RenewAs is like Renew, and ignores the holders.
-func (n *Node) RenewAs(ctx context.Context, leases []cluster.Lease) (cluster.Renewed, error) {
-	consumers := make([]tree.UUID, len(leases))
-	for i, l := range leases {
-		consumers[i] = l.Consumer
-	}
-	return n.Renew(ctx, consumers)
-}

@@ -20,9 +20,9 @@ type leaseRecorder struct {
 	stops  []cluster.JobStop
 }
 
-func (n *leaseRecorder) RenewAs(ctx context.Context, leases []cluster.Lease) (cluster.Renewed, error) {
+func (n *leaseRecorder) Renew(ctx context.Context, leases []cluster.Lease) (cluster.Renewed, error) {
 	n.leases = leases
-	return n.Node.RenewAs(ctx, nil)
+	return n.Node.Renew(ctx, nil)
 }
 
 func (n *leaseRecorder) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {

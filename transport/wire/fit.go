@@ -27,8 +27,7 @@ type FlavorFittings struct {
 // FlavorFitting reports how many more instances of one flavor fit.
 type FlavorFitting struct {
 	Flavor string `json:"flavor"`
-	// Question is the flavor's requirements as a JSON-encoded Question, ready to be sent again. Older
-	// servers omit it.
+	// Question is the flavor's requirements as a JSON-encoded Question, ready to be sent again.
 	Question string `json:"question,omitempty"`
 	// Uncounted lists the flavor's conditions that Question lacks, such as "pci_passthrough:alias", separated by
 	// commas. If there are any, fewer than Times may fit, and Exact is false.

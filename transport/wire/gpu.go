@@ -14,8 +14,7 @@ type GPUs struct {
 	Model string `json:"model,omitempty"`
 	// MemoryMiB is the minimum memory of each GPU. The nominal size counts: a T4 has 16384.
 	MemoryMiB int64 `json:"memory_mib,omitempty"`
-	// ModelPattern has no effect, except that a node too old for ! and | in Model rejects it. Such a
-	// node would read "!h100" as "h100". The Go client sets it.
+	// ModelPattern has no effect. Only 0.2.0-dev.15 needs this.
 	ModelPattern bool `json:"model_pattern,omitempty"`
 }
 

@@ -7,7 +7,7 @@ type Heartbeat struct {
 	// considered silent and is out of service. An agent that shuts down sends 0, which stops the
 	// monitoring.
 	EverySeconds int64 `json:"every_seconds"`
-	// Usage is kept in the leader's memory, for GET /v1/status. Older versions reject it.
+	// Usage is kept in the leader's memory, for GET /v1/status.
 	Usage *HostUsage `json:"usage,omitempty"`
 }
 

@@ -35,7 +35,7 @@ type Hold struct {
 	// same resource, the later one has the greater value.
 	Fence uint64 `json:"fence"`
 	// Holder tells a claim that was made with a lease from others of the same consumer. It stays until the
-	// claim is released or handed over. It is 0 for a claim from before all members used format level 10.
+	// claim is released or handed over. It is 0 for a claim that was stored before format level 10.
 	Holder      uint64             `json:"holder,omitempty"`
 	Allocations []ChosenAllocation `json:"allocations"`
 	// CanceledBy is set once somebody has canceled the claim's job, which must then stop and release the claim.
@@ -103,7 +103,7 @@ type HoldsAnswer struct {
 type RenewRequest struct {
 	Consumers []string `json:"consumers"`
 	// Holders, if set, has a holder or 0 for each consumer. A claim of another holder is neither renewed nor
-	// resumable, and counts as gone. It is rejected until all members use format level 10.
+	// resumable, and counts as gone.
 	Holders []uint64 `json:"holders,omitempty"`
 	// LossesAfter, if set, requests RenewedHolds.Losses for the changes after this log index.
 	LossesAfter *uint64 `json:"losses_after,omitempty"`
@@ -118,8 +118,8 @@ type RenewedHolds struct {
 	Gone []string `json:"gone"`
 	// Index is the log index of the state that the response reflects.
 	Index uint64 `json:"index"`
-	// Time is the cluster's time. It is zero if the node can't report Holds, because it runs
-	// an older version or lags behind the leader.
+	// Time is the cluster's time. It is zero if the node can't report Holds, because it lags behind
+	// the leader.
 	Time time.Time `json:"time,omitzero"`
 	// Holds is the current state of each requested claim that exists, including those in Gone
 	// that only lost their lease.
@@ -130,7 +130,7 @@ type RenewedHolds struct {
 	Losses []HoldLoss `json:"losses,omitempty"`
 	// Revisions has, for each claim in Holds or Resumable that has an end or a lease, the revision at which those or
 	// its allocations were last set. After a restore, a holder can tell from it whether its own end is the newer
-	// one. Nodes of earlier versions leave it out.
+	// one.
 	Revisions map[string]uint64 `json:"revisions,omitempty"`
 	// Resumable lists the consumers in Gone whose lease has expired, and which can be resumed with
 	// POST /v1/consumers/{c}/resume.
@@ -148,6 +148,6 @@ type HoldLoss struct {
 	// User and Client are the user and the address that requested the change, if known.
 	User   string `json:"user,omitempty"`
 	Client string `json:"client,omitempty"`
-	// Until is the end that an expired claim had, if any. Nodes of earlier versions leave it out.
+	// Until is the end that an expired claim had, if any.
 	Until time.Time `json:"until,omitzero"`
 }

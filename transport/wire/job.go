@@ -126,8 +126,7 @@ type JobQuery struct {
 	// touch and whose time is over.
 	Active bool `json:"active,omitempty"`
 	// Replaceable lists only the jobs that a new submission of their name may retry or dismiss. Such a job still counts
-	// (see Job.Counts), and has ended without success, is CanceledByOwner, or has ended at least 30 days ago. Older nodes
-	// reject this field.
+	// (see Job.Counts), and has ended without success, is CanceledByOwner, or has ended at least 30 days ago.
 	Replaceable bool `json:"replaceable,omitempty"`
 	// Limit is the maximum number of jobs to list, and also of groups. 0 means MaxJobsLimit.
 	Limit int64 `json:"limit,omitempty"`
@@ -227,9 +226,9 @@ type JobSpec struct {
 	After      string `json:"after,omitempty"`
 	MaxRunning int64  `json:"max_running,omitempty"`
 	// RetryOf is the ID of the job that this one replaces. A job can be replaced only once. In StartJob and EndJob, RetryOf
-	// counts only if the record is missing, and from format level 12 on.
+	// counts only if the record is missing.
 	RetryOf string `json:"retry_of,omitempty"`
-	// Fields need format level 12. StartJob and EndJob add their fields to the fields of the record.
+	// Fields are added by StartJob and EndJob to the fields of the record.
 	Fields *JobFields `json:"fields,omitempty"`
 }
 

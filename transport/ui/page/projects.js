@@ -1,7 +1,7 @@
 // Who has it: projects with what they hold, then the claims of one.
 
 import { h, address, ago, amount, amounts, ends, idList, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
-import { ask, ignore, Refused } from './api.js';
+import { ask, Refused } from './api.js';
 import { keep } from './refresh.js';
 
 const page = 200;
@@ -32,9 +32,8 @@ async function all(place, order, signal) {
 }
 
 // limitsOf has what projects may hold, by project and class: of one, or of all for an empty one.
-// Older nodes know no limits.
 async function limitsOf(project, signal) {
-  const { limits } = await ask('limits', { query: { project, limit: 10000 }, signal }).catch(ignore(404, { limits: [] }));
+  const { limits } = await ask('limits', { query: { project, limit: 10000 }, signal });
   const all = new Map();
   for (const l of limits) all.set(l.project, { ...all.get(l.project), [l.resource_class]: l.limit });
   return all;
