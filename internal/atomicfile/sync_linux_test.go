@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testing/slowtest"
 )
 
 // A pipe accepts writes, but cannot be synced.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testing/slowtest"
 )
 
 func must(t *testing.T, err error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/treenode/treenode/cluster/input"
+	"github.com/treenode/treenode/internal/input"
 )
 
 // This file rejects the command lines that a shell makes from an unset variable. Without the value, a command would

@@ -10,11 +10,11 @@ import (
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/atrest"
 	"github.com/treenode/treenode/cluster/offline"
+	"github.com/treenode/treenode/cluster/sealedarchive"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm"
-	"github.com/treenode/treenode/internal/sealedarchive"
 )
 
 // ArchiveReport is the output of "treenode inspect" for an archive.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/treenode/treenode/cluster/input"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/internal/input"
 	"github.com/treenode/treenode/internal/redact"
 	"github.com/treenode/treenode/transport/wire"
 )

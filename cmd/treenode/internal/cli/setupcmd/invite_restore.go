@@ -11,11 +11,11 @@ import (
 
 	"github.com/treenode/treenode/cluster/archive"
 	"github.com/treenode/treenode/cluster/atrest"
+	"github.com/treenode/treenode/cluster/sealedarchive"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/setup"
 	"github.com/treenode/treenode/internal/phrase"
-	"github.com/treenode/treenode/internal/sealedarchive"
 )
 
 // readFiles puts the encryption keys and the archive into the request, if they were given.

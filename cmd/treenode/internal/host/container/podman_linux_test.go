@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testing/slowtest"
 )
 
 // podmanSetup gives Podman a storage of its own, without networks, so that it disturbs neither Docker nor the user's containers.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testing/slowtest"
 )
 
 func TestLocate(t *testing.T) {

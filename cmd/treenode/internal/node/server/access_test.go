@@ -18,10 +18,10 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/client"
-	"github.com/treenode/treenode/internal/slowtest"
+	"github.com/treenode/treenode/internal/testing/slowtest"
 	"github.com/treenode/treenode/transport/auth"
 	"github.com/treenode/treenode/transport/certs"
-	"github.com/treenode/treenode/transport/forwarded"
+	"github.com/treenode/treenode/transport/httpserver/forwarded"
 	"github.com/treenode/treenode/transport/wire"
 )
 
