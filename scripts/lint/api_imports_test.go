@@ -14,7 +14,7 @@ var apiLayers = [][]string{
 	{"apierr"},
 	{"show", "strictjson"},
 	{"convert", "rest"},
-	{"compat", "listing"},
+	{"listing"},
 	{"write"},
 	{"search"},
 	{"providers"},

@@ -1,0 +1,3 @@
+package local
+
+import _ "github.com/treenode/treenode/internal/testing/testenv"
