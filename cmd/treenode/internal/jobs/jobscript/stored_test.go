@@ -20,6 +20,8 @@ func TestLocate(t *testing.T) {
 		"job.sh":                        "job.sh",
 		"/home/ann/bin/job.sh":          "/home/ann/bin/job.sh",
 		"flock -w 5 lock bash job.sh":   "job.sh",
+		"flock -nE 0 lock ./job.sh":     "./job.sh",
+		"flock -xw5 lock ./job.sh":      "./job.sh",
 		"flock ./lock -c ./job.sh":      "",
 		"python train.py":               "",
 		"/opt/tool/bin/tool":            "",
@@ -77,6 +79,7 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 		{"bash", "DIR/job.sh", "#!/bin/bash\n#SIZE 3\n" + `grep '^#SIZE' "$0"; grep 3 "$0"; grep -- -m "$0"; cp "$0" .; cat job.sh; echo "$0" | grep -m 1 "$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `flock -w 5 "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked; flock lock echo "$0"` + "\n" + posix},
 		{"flock", "flock outer sh DIR/job.sh", `flock lock cp "$0" out; cat out; flock "$0" grep -n 3 "$0"; wc -l <"$0"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `(flock -n 0; flock -n "$(dirname "$0")/job.sh" echo unlocked) <"$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `exec 9<"$0"; flock 9; flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `tail -n 1 "$0"; flock -n "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 	} {
