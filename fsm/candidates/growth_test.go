@@ -223,3 +223,21 @@ func TestConditionsAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesInConditionsAreLimited(t *testing.T) {
+	for n, wantValid := range map[int]bool{maxNames: true, maxNames + 1: false} {
+		traits, aggregates := slices.Repeat([]string{"CUSTOM_A"}, n), slices.Repeat([]tree.UUID{{1}}, n)
+		for name, g := range map[string]Group{
+			"any trait":            {Required: [][]string{traits}},
+			"forbidden traits":     {Forbidden: traits},
+			"any aggregate":        {MemberOf: [][]tree.UUID{aggregates}},
+			"forbidden aggregates": {NotMember: aggregates},
+		} {
+			g.Resources = []Resource{anAddress}
+			r := onMachine(g)
+			if err := r.check(); (err == nil) != wantValid {
+				t.Errorf("%s, %d names: got %v, want valid = %t", name, n, err, wantValid)
+			}
+		}
+	}
+}
