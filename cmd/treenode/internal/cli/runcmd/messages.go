@@ -185,9 +185,15 @@ func (c *reporter) warnAtStart(g lifecycle.Grant) {
 	case len(remote) > 0:
 		warn(s, "warning: the GPUs are on %s, not on this machine: a command that runs here can't use them", search.MachineNames(g.Details, remote))
 	case len(g.Unprotected) > 0 && o.existing == "":
+		names := lifecycle.AllocationNames(g.Unprotected)
+		for i, a := range g.Unprotected {
+			if len(a.IDs) > 0 { // the provider can be this machine itself
+				names[i] = "the ids of " + a.Name
+			}
+		}
 		// The job stops five sixths of a lease after its last renewal, which can be a third of a lease old.
 		warn(s, "warning: %s cannot be locked on this machine, so the command may be stopped if the cluster is unreachable for %v or more, before another job can get the same resources",
-			strings.Join(lifecycle.AllocationNames(g.Unprotected), ", "), (o.lease / 2).Round(time.Second))
+			strings.Join(names, ", "), (o.lease / 2).Round(time.Second))
 	}
 
 	if hold := g.Details.Hold; hold.StopsWith != "" {

@@ -20,8 +20,8 @@ type claimLocation struct {
 	elsewhere []wire.ChosenAllocation
 	// locked is set if the job takes this machine's locks.
 	locked bool
-	// unprotected lists the allocations that no lock covers: those elsewhere, and devices that the
-	// agent has not seen.
+	// unprotected lists the allocations that no lock covers: those elsewhere, devices that the
+	// agent has not seen, and those with ids.
 	unprotected []wire.ChosenAllocation
 }
 
@@ -103,7 +103,8 @@ func (r *runner) locate(ctx context.Context) error {
 	r.location.locked = true
 	r.location.unprotected = slices.Clone(r.location.elsewhere)
 	for _, a := range details.Hold.Allocations {
-		if locks.Missing(a.Provider) {
+		isLocal := slices.ContainsFunc(r.location.local, func(c devicelock.Claimed) bool { return c.UUID == a.Provider })
+		if isLocal && (len(a.IDs) > 0 || locks.Missing(a.Provider)) {
 			r.location.unprotected = append(r.location.unprotected, a)
 		}
 	}

@@ -131,6 +131,24 @@ func TestJobSurvivesOutage(t *testing.T) {
 	})
 }
 
+// No lock keeps another job from getting the same port, although the port is on the job's own machine.
+func TestJobWithLocalIDsStopsInOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, b *box) {
+		b.must(b.admin.CreateResourceClass(t.Context(), "CUSTOM_PORT"))
+		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"CUSTOM_PORT": {IDs: "8000-8009"}}))
+		j := b.start(func(s *runArgs) { s.Request.Question.Groups[0].Resources["CUSTOM_PORT"] = 1 }).awaitState(Running)
+		b.store.Always(clienttest.LostRequest)
+		time.Sleep(30 * time.Second)
+		b.set(func() {
+			if j.killed.IsZero() {
+				t.Error("the command runs on after its lease, want it killed")
+			}
+		})
+		b.store.Always(nil)
+		j.wantEnd(process.CodeLost)
+	})
+}
+
 // claimFor makes a timed claim of the GPU, and returns the change that makes a job use it.
 func (b *box) claimFor(d time.Duration) func(*runArgs) {
 	claim := oneGPU()
