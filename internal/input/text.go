@@ -11,17 +11,20 @@ import (
 // bom is the byte-order mark. Concatenated files can have it in the middle.
 const bom = "\ufeff"
 
+const replacement = string(utf8.RuneError)
+
 // Text returns content as UTF-8, with "\n" line endings and no byte-order mark at
 // the start of any line. The file name is used in errors.
 func Text(name string, content []byte) ([]byte, error) {
 	text, number := decode(content), 0
+	// decode turns half a character at the end of UTF-16 into a replacement character.
+	truncated := bytes.HasSuffix(text, []byte(replacement)) && len(content)%2 == 1 && !utf8.Valid(content)
 	for line := range bytes.Lines(text) {
 		number++
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, errorAt(name, number, "the file is not text in UTF-8, since it has a zero byte: if it is compressed, a workbook or in another encoding, convert it")
 		}
-		// A replacement character at the very end is what decode makes of half a character of UTF-16.
-		if !utf8.Valid(line) || bytes.HasSuffix(line, []byte("\ufffd")) {
+		if !utf8.Valid(line) || (truncated && bytes.HasSuffix(line, []byte(replacement))) {
 			return nil, errorAt(name, number, "the file is not text in UTF-8: if it is compressed, a workbook or in another encoding, convert it")
 		}
 	}

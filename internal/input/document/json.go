@@ -14,9 +14,7 @@ import (
 // FromJSON parses a JSON object or array into YAML nodes. It returns nil for any
 // other input. The YAML parser accepts most JSON, but not UTF-16 surrogate pairs.
 func FromJSON(text []byte) *yaml.Node {
-	trimmed := bytes.TrimSpace(text)
-	isCollection := len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[')
-	if !isCollection || !json.Valid(text) {
+	if !looksLikeJSON(text) || !json.Valid(text) {
 		return nil
 	}
 	r := &jsonReader{text: text, line: 1, tokens: json.NewDecoder(bytes.NewReader(text))}
@@ -66,6 +64,12 @@ func (r *jsonReader) value() *yaml.Node {
 		node.Tag = "!!null"
 	}
 	return node
+}
+
+// looksLikeJSON reports whether text begins as a JSON object or array does.
+func looksLikeJSON(text []byte) bool {
+	trimmed := bytes.TrimSpace(text)
+	return len(trimmed) > 0 && (trimmed[0] == '{' || trimmed[0] == '[')
 }
 
 // loneSurrogate returns the line of the first unpaired surrogate escape, such as \ud800, in valid JSON,
