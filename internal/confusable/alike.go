@@ -9,7 +9,7 @@ import (
 )
 
 // Alike returns the first of names that differs from name but is easily taken for it. Beyond what
-// Key ignores, it ignores repeated blanks, the choice of separator, and Cyrillic or Greek
+// NormalizeName ignores, it ignores case, repeated blanks, the choice of separator, and Cyrillic or Greek
 // letters that look like Latin ones. That is reason for a warning, but not for a rejection.
 func Alike(name string, names []string) (other string, found bool) {
 	want := skeleton(name)

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Key maps names that look the same to one string. It ignores case, and all that NormalizeName ignores.
-func Key(name string) string { return strings.ToLower(NormalizeName(name)) }
+// AggregateKey maps names of aggregates that look the same to one string. It ignores case, and all that NormalizeName ignores.
+// Other names may differ only in case, because programs generate them, as with the interfaces enp1s0 and enP1s0.
+func AggregateKey(name string) string { return strings.ToLower(NormalizeName(name)) }
 
 // NormalizeName returns the plain spelling of a name. It ignores Unicode composition,
 // surrounding white space, and the style of quotes and dashes. It may be used before a command is

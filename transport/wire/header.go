@@ -30,8 +30,8 @@ const (
 	// value is ignored.
 	HeaderTimeout = "Treenode-Timeout"
 	// HeaderNames, set to NamesDistinct, rejects a mutation that introduces a name confusable with an
-	// existing one, such as a name that differs only in case, Unicode composition, trailing spaces or
-	// typographic quotes. Without the header, only identical names conflict.
+	// existing one, such as a name that differs only in Unicode composition, trailing spaces,
+	// typographic quotes or, for an aggregate, case. Without the header, only identical names conflict.
 	HeaderNames = "Treenode-Names"
 	// NamesDistinct is the value of HeaderNames.
 	NamesDistinct = "distinct"

@@ -38,8 +38,9 @@ type applyFlags struct {
 func NewApply() *cobra.Command {
 	var a applyFlags
 	cmd := &cobra.Command{
-		Use:   "apply -f FILE",
-		Short: "Create and update providers from a file",
+		Use:         "apply -f FILE",
+		Annotations: map[string]string{session.OwnNameCheck: ""},
+		Short:       "Create and update providers from a file",
 		Long: "Add and change providers to match a YAML or JSON file.\n" +
 			"Anything that the file omits is kept and listed; --prune removes it after confirmation.\n" +
 			"\"treenode diff\" previews the change.\n\n" +
@@ -83,6 +84,7 @@ func apply(ctx context.Context, s *session.Session, a applyFlags) error {
 	if p.isEmpty() {
 		return printUnchanged(s, f)
 	}
+	ctx = f.withNameCheck(ctx)
 	dry := s.Cmd.Flags().Lookup("dry-run").Value.String() == "true"
 	if a.prune && !dry && !a.yes {
 		if err := confirmRemoval(ctx, s, p); err != nil {
@@ -113,7 +115,7 @@ func diff(ctx context.Context, s *session.Session, a applyFlags) error {
 	if p.isEmpty() {
 		return printUnchanged(s, f)
 	}
-	result, err := p.check(client.WithDistinctNames(ctx), s)
+	result, err := p.check(f.withNameCheck(ctx), s)
 	f.freeProviders()
 	if err := s.ShowResult(result, err); err != nil {
 		return err

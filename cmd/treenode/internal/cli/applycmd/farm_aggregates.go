@@ -11,6 +11,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/confusable"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -76,6 +77,26 @@ func (f *Farm) namePinnedAggregates(ctx context.Context) error {
 func (f *Farm) renameAggregate(id, name string) {
 	f.aggregateRenames = append(f.aggregateRenames, wire.Op{NameAggregate: &wire.NameAggregate{Aggregate: id, Name: name}})
 	f.resets = true
+}
+
+// restoresLookalikes reports whether an aggregate gets a name that looks like that of another, and the file has
+// the UUIDs of both. That is no typing mistake: the file was saved from a cluster that had both.
+func (f *Farm) restoresLookalikes() bool {
+	spellings := map[string]int{}
+	for name := range f.pinned {
+		spellings[confusable.AggregateKey(name)]++
+	}
+	hasTwin := func(name string) bool { return f.pinned[name] != "" && spellings[confusable.AggregateKey(name)] > 1 }
+	return slices.ContainsFunc(f.newAggregates, hasTwin) ||
+		slices.ContainsFunc(f.aggregateRenames, func(o wire.Op) bool { return hasTwin(o.NameAggregate.Name) })
+}
+
+// withNameCheck has the cluster refuse look-alike names, unless the file restores some.
+func (f *Farm) withNameCheck(ctx context.Context) context.Context {
+	if f.restoresLookalikes() {
+		return ctx
+	}
+	return client.WithDistinctNames(ctx)
 }
 
 func swapKeys(m map[string]string) map[string]string {

@@ -247,11 +247,11 @@ func (p *planner) groupDependencies() {
 	for i := range p.all.Ops {
 		if o := &p.all.Ops[i]; o.RemoveProvider != nil || o.RenameProvider != nil {
 			id := providerOf(o)
-			holders[confusable.Key(cmp.Or(p.farm.oldNames[id], p.farm.removed[id].name))] = p.nodes[id]
+			holders[confusable.NormalizeName(cmp.Or(p.farm.oldNames[id], p.farm.removed[id].name))] = p.nodes[id]
 		}
 	}
 	for id, name := range p.newNames {
-		if holder := holders[confusable.Key(name)]; holder != nil {
+		if holder := holders[confusable.NormalizeName(name)]; holder != nil {
 			join(holder, p.nodes[id])
 		}
 	}

@@ -140,8 +140,10 @@ func (p *plan) newNames(yield func(id, name string) bool) {
 // checkLookalikes rejects two new names that look the same. The cluster does so too, but in a dry
 // run it sees only the names of one step.
 func (p *plan) checkLookalikes() error {
-	check := func(seen map[string]string, id, name string) error {
-		key := confusable.Key(name)
+	if p.farm.restoresLookalikes() {
+		return nil
+	}
+	check := func(seen map[string]string, id, name, key string) error {
 		if other := seen[key]; other != "" && other != name {
 			return cmdutil.Usagef("%s: the names %q and %q look the same: make them identical or clearly different. Nothing was changed",
 				cmp.Or(p.farm.locate(id), "aggregates"), other, name)
@@ -151,12 +153,12 @@ func (p *plan) checkLookalikes() error {
 	}
 	providers, aggregates := map[string]string{}, map[string]string{}
 	for _, name := range p.farm.newAggregates {
-		if err := check(aggregates, "", name); err != nil {
+		if err := check(aggregates, "", name, confusable.AggregateKey(name)); err != nil {
 			return err
 		}
 	}
 	for id, name := range p.newNames {
-		if err := check(providers, id, name); err != nil {
+		if err := check(providers, id, name, confusable.NormalizeName(name)); err != nil {
 			return err
 		}
 	}
