@@ -1,0 +1,42 @@
+package scheduler
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/idset"
+)
+
+func TestClaimForTooManyIDsDoesNotWait(t *testing.T) {
+	const class, size = "IPV4_ADDRESS", 20_000
+	for _, c := range []struct {
+		name      string
+		amount    int64
+		consumers int
+		counted   bool // another pool of the class has no ids
+		want      string
+	}{
+		{"too many for a consumer", 1001, 1, false, "-claim"},
+		{"the most for a consumer", 1000, 1, false, ""},
+		{"too many for a transaction", 1000, 11, false, "-claim"},
+		{"the most for a transaction", 1000, 10, false, ""},
+		{"a pool without ids may serve it", 1001, 1, true, ""},
+	} {
+		f := newFarm(t, 2, 0)
+		pool := inventory(class, size)
+		if c.counted {
+			f.apply(tree.SetInventories{Provider: tree.ByName("m2"), Inventories: pool},
+				tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: num(99), Allocations: []tree.AllocationOf{{Provider: tree.ByName("m2"), Class: class, Amount: size}}}}})
+		}
+		pool[0].IDs = idset.Ranges(idset.ListOf([]idset.ID{{Lo: 1}, {Lo: size}}))
+		f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: pool})
+		for i := range size / 1000 {
+			f.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: num(100 + i), Allocations: []tree.AllocationOf{{Provider: tree.ByName("m1"), Class: class, Amount: 1000}}}}})
+		}
+		e := f.join("claim", 0, also(class, c.amount), count(c.consumers))
+		if rejected := tooManyIDs(f.state, e.claim); c.want != "" && (rejected == nil || rejected.Code != tree.CodeAmountInvalid) {
+			t.Errorf("%s: got the rejection %v, want %s", c.name, rejected, tree.CodeAmountInvalid)
+		}
+		f.want(c.name, f.serve(), c.want)
+	}
+}
