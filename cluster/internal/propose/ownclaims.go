@@ -60,7 +60,7 @@ func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, enco
 		return nil
 	}
 	hash := sha256.Sum256(encoded)
-	if _, retry := pr.admitted.get(hash); retry || !view.For(from.user()).Unused(cmd.RequestID) {
+	if _, retry := pr.admitted.get(hash); retry || !view.Unused(cmd.RequestID) {
 		return nil
 	}
 	var rejected *tree.Error

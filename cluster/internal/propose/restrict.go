@@ -24,7 +24,7 @@ func (pr *Proposer) check(ctx context.Context, cmd fsm.Command, encoded []byte, 
 		return err
 	}
 	if from.restricted() {
-		if !pr.View().For(from.user()).Unused(cmd.RequestID) { // the state machine repeats the result, or rejects the ID
+		if !pr.View().Unused(cmd.RequestID) { // the state machine repeats the result, or rejects the ID
 			return nil
 		}
 		if err := pr.checkJobIDs(ctx, from, nil, cmd.Txn.Ops...); err != nil {
