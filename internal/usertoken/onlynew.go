@@ -5,8 +5,7 @@ import "context"
 type onlyNewKey struct{}
 
 // WithOnlyNew makes the client's IssueToken fail with wire.CodeUserExists instead of replacing a token. Of
-// two simultaneous calls for one name, one fails, once all members use format level 10. A node of an older
-// version replaces the token.
+// two simultaneous calls for one name, one fails.
 func WithOnlyNew(ctx context.Context) context.Context {
 	return context.WithValue(ctx, onlyNewKey{}, true)
 }

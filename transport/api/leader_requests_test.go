@@ -24,7 +24,7 @@ type leaderRecorder struct {
 
 func (n *leaderRecorder) Live(_ context.Context, req cluster.LiveRequest) (cluster.LiveResponse, error) {
 	n.requests = append(n.requests, req)
-	return cluster.LiveResponse{Refused: req.Refusal != nil}, nil
+	return cluster.LiveResponse{}, nil
 }
 
 func (n *leaderRecorder) Beat(_ context.Context, b cluster.Beat) error {

@@ -48,8 +48,3 @@ func withMachineLogin(ctx context.Context, o *claimFlags, waitGiven bool) (conte
 		}
 	}
 }
-
-func hasAgent(dir string) bool {
-	host, _ := devicelock.Dir(dir).Host() // the job reports an error
-	return host != ""
-}
