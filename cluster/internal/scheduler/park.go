@@ -11,18 +11,17 @@ import (
 // A service may have thousands of locks or small pools, each with claims that wait for as long as the holders live. While
 // nothing in its pool is free, a group has nothing to keep, so it is parked: rounds do not visit it.
 //
-// The group is active again when something in the pool is free, when its claims may need a share of a limit, or when it gets a
-// new claim, as it does with each poll of a client. Any other change, such as a shorter longest duration, takes effect only then.
+// The group is active again when something in the pool is free, when its claims can use more than that pool, when they may need
+// a share of a limit, or when it gets a new claim, as it does with each poll of a client. Any other change, such as a shorter
+// longest duration, takes effect only then.
 //
-// Its reservation still matters to the plans of later entries for the same pool, and to extensions of the pool's claims.
-// A round restores it for those. A claim for a lock has neither a reservation nor a share.
+// Its reservation still matters to the plans of later entries for the same pool, and to transactions that extend or take over the
+// pool's claims. A round restores it for those. A claim for a lock has neither a reservation nor a share.
 
 // A parking says when a parked group must be active again.
 type parking struct {
-	top uint32 // the number of the pool's top
-	// classes are those of the group, and providers is how many providers have them. A new one may be outside the pool.
-	classes   []uint32
-	providers int
+	top     uint32   // the number of the pool's top
+	classes []uint32 // those of the group
 }
 
 // A poolChecker checks many pools of one state.
@@ -30,11 +29,10 @@ type poolChecker struct {
 	state   *tree.State
 	walker  tree.TwinWalker
 	members []tree.Provider
-	counts  map[uint32]int // the providers of each class
 }
 
 func newPoolChecker(s *tree.State) *poolChecker {
-	return &poolChecker{state: s, walker: tree.TwinWalker{Enough: oneTwin}, counts: map[uint32]int{}}
+	return &poolChecker{state: s, walker: tree.TwinWalker{Enough: oneTwin}}
 }
 
 // parkingIn returns the parking for a claim in a pool, and reports whether that is full.
@@ -45,18 +43,7 @@ func (k *poolChecker) parkingIn(top tree.Provider, c *Claim) (p parking, full bo
 			p.classes = append(p.classes, class)
 		}
 	}
-	p.providers = k.count(p.classes)
 	return p, k.isFull(&p)
-}
-
-func (k *poolChecker) count(classes []uint32) (providers int) {
-	for _, class := range classes {
-		if _, known := k.counts[class]; !known {
-			k.counts[class] = k.state.IndexOfClass(class).Len()
-		}
-		providers += k.counts[class]
-	}
-	return providers
 }
 
 // isFull reports whether a pool has claims for the classes, and nothing free of them that is in service.
@@ -83,13 +70,7 @@ func (c *Claim) IsLock() bool { return len(c.amounts) == 1 && c.amounts[0].Class
 
 // ClaimsOnlyLocks reports whether a transaction claims locks, and nothing else.
 func ClaimsOnlyLocks(txn tree.Txn) bool {
-	var all []tree.AllocationOf
-	for _, op := range txn.Ops {
-		claim, _ := op.(tree.Claim)
-		for _, c := range claim.Consumers {
-			all = append(all, c.Allocations...)
-		}
-	}
+	all := claimedBy(txn)
 	return len(all) > 0 && !slices.ContainsFunc(all, func(a tree.AllocationOf) bool { return a.Class != holdrule.LockClass })
 }
 
@@ -173,14 +154,36 @@ func (s *Scheduler) activateRivals(e *Entry) {
 // activateFreed activates the parked groups that the round must visit. last is the round before, or nil.
 func (r *Round) activateFreed(last *Round) {
 	changed := last == nil || last.real != r.real
+	full := map[*shape]bool{} // many users may wait for the same pool
 	for g, p := range r.parked {
 		c := g.entries[0].claim
-		mayHaveRoom := changed && (!r.pools.isFull(&p) || (!c.IsLock() && r.pools.count(p.classes) != p.providers)) // locks come and go all the time
-		if mayHaveRoom || r.needsShare(r.base, c) {
+		isFull, known := full[g.shape]
+		if changed && !known {
+			isFull = r.isStillFull(c, &p)
+			if g.shape.groups > 1 {
+				full[g.shape] = isFull
+			}
+		}
+		if (changed && !isFull) || r.needsShare(r.base, c) {
 			r.activate(g)
 			r.activateRivals(g.entries[0])
 		}
 	}
+}
+
+// isStillFull reports whether the pool in which a claim was parked is full, and is still all that the claim can use.
+func (r *Round) isStillFull(c *Claim, p *parking) bool {
+	switch {
+	case !r.pools.isFull(p):
+		return false
+	case c.IsLock():
+		return true
+	case c.Below().IsZero():
+		root, ok := r.onlyTreeOf(c)
+		return ok && root.Number() == p.top
+	}
+	top, _ := r.base.ByNumber(p.top)
+	return !r.reachesBeyond(c, top)
 }
 
 // restoreParked makes the reservations of those groups that are parked and whose first entries are selected, in their order.
@@ -217,11 +220,9 @@ func (r *Round) restoreBefore(e *Entry) {
 	r.restoreParked(rivals, func(first *Entry) bool { return first.compareTurn(e) < 0 && e.claim.sharesClassWith(first.claim) })
 }
 
-// restoreBehind makes the reservations of the parked groups that may wait for a running claim.
-func (r *Round) restoreBehind(c tree.Consumer) {
-	for _, a := range c.Allocations() {
-		r.restoreParked(r.groupsAbove(a.Provider), func(first *Entry) bool { return first.claim.wants(a.Class) })
-	}
+// restoreBehind makes the reservations of the parked groups that may wait for an allocation.
+func (r *Round) restoreBehind(a tree.Allocation) {
+	r.restoreParked(r.groupsAbove(a.Provider), func(first *Entry) bool { return first.claim.wants(a.Class) })
 }
 
 // groupsAbove returns the groups whose claims may use all of a provider's subtree.

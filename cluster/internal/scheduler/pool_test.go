@@ -323,3 +323,71 @@ func TestParkedClaimFindsANewPool(t *testing.T) {
 	f.addPool(poolSpec{id: 2, size: 1})
 	f.want("with another pool", f.serve(), "waiting")
 }
+
+// None of these changes frees anything in the pool, or adds a provider.
+func TestParkedClaimFindsWhatComesIntoReach(t *testing.T) {
+	pool1, pool2, aggregate := tree.ByUUID(num(1)), tree.ByUUID(num(2)), []tree.UUID{num(98)}
+	for name, c := range map[string]struct {
+		below int
+		ops   []tree.Op
+		want  string
+	}{
+		"another pool is shared": {1, []tree.Op{
+			tree.ChangeTraits{Provider: pool2, Traits: []string{sharingTrait}},
+			tree.ChangeAggregates{Provider: pool1, Aggregates: aggregate}, tree.ChangeAggregates{Provider: pool2, Aggregates: aggregate},
+		}, "waiting"},
+		"the pool moves below another": {1, []tree.Op{tree.MoveProvider{Provider: pool1, Parent: pool2}}, "waiting"},
+		"another pool moves below it":  {1, []tree.Op{tree.MoveProvider{Provider: pool2, Parent: pool1}}, "waiting"},
+		"another pool gets a trait":    {1, []tree.Op{tree.ChangeTraits{Provider: pool2, Traits: []string{"HW_CPU_X86_AVX"}}}, ""},
+		"an id leaves the only tree": {0, []tree.Op{
+			tree.MoveProvider{Provider: tree.ByUUID(holderOf(1, 0))}, tree.Release{Consumers: []tree.UUID{holderOf(1, 0)}},
+		}, "waiting"},
+	} {
+		f := newFarm(t, 0, 0)
+		f.addPool(poolSpec{id: 1, size: 2, hold: leased})
+		options := []option{also(address, 1)}
+		if c.below != 0 {
+			f.addPool(poolSpec{id: 2, size: 1, single: true})
+			options = append(options, below(c.below))
+		}
+		f.join("waiting", 0, options...)
+		f.want(name+", before", f.serve(), "")
+		f.apply(c.ops...)
+		f.want(name, f.serve(), c.want)
+	}
+}
+
+// A transaction must not pass an id from its holder to a new consumer while a claim waits for that id.
+func TestHandOverByNameDoesNotPassAWaitingClaim(t *testing.T) {
+	for _, c := range []struct {
+		size   int
+		parked bool
+	}{{2, false}, {2, true}, {300, false}, {300, true}} {
+		f := newFarm(t, 0, 0)
+		f.addPool(poolSpec{id: 1, size: c.size, hold: leased})
+		f.addPool(poolSpec{id: 2, size: c.size, hold: leased})
+		f.join("waiting", 0, also(address, 1), below(1))
+		f.serve()
+		if c.parked {
+			f.serve()
+		}
+		for pool, want := range map[int]tree.Code{1: tree.CodeForbidden, 2: 0} {
+			id := fmt.Sprint("pool", pool, "-", c.size-1)
+			f.wantAdmit(fmt.Sprintf("%s, %+v", id, c), want, tree.Release{Consumers: []tree.UUID{holderOf(pool, c.size-1)}}, claimOf(7, address, id))
+		}
+	}
+}
+
+// The last id of the sample stands for the omitted ones, even if the claim avoids it.
+func TestLargePoolIsReservedBesideAnAvoidedID(t *testing.T) {
+	for avoided := 15; avoided < 25; avoided++ {
+		f := newFarm(t, 0, 0)
+		f.addPool(poolSpec{id: 1, size: 100, hold: leased})
+		f.join("large", 0, also(address, 2), func(c *testClaim) { c.choice.Request.Avoid = []tree.UUID{holderOf(1, avoided)} })
+		f.join("small", 0, also(address, 1))
+		f.serve()
+		f.pacer = refusingPacer{}
+		f.apply(tree.Release{Consumers: []tree.UUID{holderOf(1, 90)}})
+		f.want(fmt.Sprint("with an old plan that avoids id ", avoided), f.serve(), "")
+	}
+}
