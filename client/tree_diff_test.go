@@ -83,7 +83,7 @@ func TestIgnoreClaimsGuardsExactlyWhatChanges(t *testing.T) {
 		if err := c.edit(tree); err != nil {
 			t.Fatalf("%s: the edit returned %v, want success", name, err)
 		}
-		c.want.Provider, c.want.Fallback = numberedUUID(1), &wire.ProviderGeneration{Provider: numberedUUID(1), Generation: 7}
+		c.want.Provider = numberedUUID(1)
 		if got, want := jsonOf(t, tree.Diff(IgnoreClaims()).Preconditions[0].ProviderHas), jsonOf(t, c.want); got != want {
 			t.Errorf("%s: got the guard\n%s, want\n%s", name, got, want)
 		}

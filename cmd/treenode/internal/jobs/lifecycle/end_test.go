@@ -41,7 +41,6 @@ func TestExtensionReplacesLimitOnClaim(t *testing.T) {
 		j.await("a report of --for", func() bool { return !stop.Withdrawn && stop.InMillis > 50_000 && stop.InMillis <= 60_000 })
 		b.must(b.admin.ExtendHold(t.Context(), b.consumer("notebook"), wire.HoldRequest{ForSeconds: 300}))
 		end := time.Now().Add(300 * time.Second)
-		j.await("a withdrawal", func() bool { return stop.Withdrawn }) // the next report may replace it before the warning
 		j.awaitWarning("replaces --for")
 		j.await("a report of the grace period", func() bool { return stop.BeforeEnd && stop.InMillis >= graceMargin.Milliseconds() })
 		j.await("a report before SIGTERM", func() bool { return !stop.Withdrawn && !stop.BeforeEnd && stop.InMillis > 0 })

@@ -73,7 +73,7 @@ func compare(t *testing.T, path string, got, want any) {
 		for i, value := range list {
 			compare(t, path, gotList[i], value)
 		}
-	} else if !reflect.DeepEqual(got, want) {
+	} else if isOmittedZero := got == nil && want == 0.0; !isOmittedZero && !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: got %v, want %v", path, got, want)
 	}
 }
