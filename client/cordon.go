@@ -14,8 +14,7 @@ import (
 // succeeds, so that the provider can be tested. The reason is free text. If it is
 // empty, an existing cordon is left unchanged.
 //
-// Providers that Nova manages are rejected (CodeManagedByNova). The call is not
-// applied (CodeNotReady) while any member runs a version without cordons.
+// Providers that Nova manages are rejected (CodeManagedByNova).
 func (c *Client) Cordon(ctx context.Context, provider, reason string) (Result, error) {
 	return c.change(ctx, http.MethodPut, provider, "cordon", wire.CordonRequest{Reason: reason})
 }

@@ -13,9 +13,6 @@ import (
 // total. Existing allocations remain. A claim that would increase the total beyond the
 // limit is rejected with CodeLimitExceeded, and the error's Limit has the details.
 // Claims through the Placement API count toward the limit, but are never rejected.
-//
-// The call is not applied (CodeNotReady) while any member runs a version without
-// limits.
 func (c *Client) SetLimit(ctx context.Context, project, resourceClass string, limit int64) (Result, error) {
 	return c.changeLimit(ctx, http.MethodPut, project, resourceClass, wire.LimitRequest{Limit: limit})
 }
@@ -59,8 +56,6 @@ func (c *Client) Limits(ctx context.Context, project string) iter.Seq2[Limit, er
 // counted from its start. A later end is rejected with CodeLimitExceeded, and a Held without an end
 // expires at that time. With IdleClass, limit is for how many seconds the GPUs of the user's jobs and timed claims
 // may do no work while others wait.
-//
-// The call is not applied (CodeNotReady) while any member runs a version without user limits.
 func (c *Client) SetUserLimit(ctx context.Context, user, resourceClass string, limit int64) (Result, error) {
 	return c.changeUserLimit(ctx, http.MethodPut, user, resourceClass, wire.LimitRequest{Limit: limit})
 }

@@ -194,7 +194,7 @@ func scaleSearch(b *testing.B, s *tree.State, providers int) time.Duration {
 		if err != nil {
 			b.Fatal(err)
 		}
-		for range search.All() {
+		for c := new(candidates.Candidate); search.Into(c); {
 			n++
 		}
 		times[i] = time.Since(began)

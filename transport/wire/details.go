@@ -8,9 +8,6 @@ import (
 
 // ConsumerDetails describe who made a claim and what runs on it. The client reports them and nothing
 // verifies them, so they are for display only. Each string has at most MaxDetailBytes bytes.
-//
-// While a member of the cluster runs a version without details, a ConsumerClaim or FindClaim succeeds
-// without them.
 type ConsumerDetails struct {
 	// Login is the login name on the client's machine.
 	Login string `json:"login,omitempty"`

@@ -103,12 +103,16 @@ func (p *part) extended(s *tree.State, consumers []tree.UUID) *part {
 		}
 	}
 	next := *p
-	next.usable, next.amounts, next.most = slices.Clone(p.usable), slices.Clone(p.amounts), slices.Clone(p.most)
+	next.usable = slices.Clone(p.usable)
+	next.amounts = slices.Clone(p.amounts)
+	next.most = slices.Clone(p.most)
 	next.crowd = new(*p.crowd)
 	next.crowd.first = consumers
 	for _, provider := range more {
 		if !slices.Contains(next.usable, provider.UUID()) && p.inCrowd(provider) {
-			next.usable, next.amounts, next.most = append(next.usable, provider.UUID()), append(next.amounts, 0), append(next.most, p.total())
+			next.usable = append(next.usable, provider.UUID())
+			next.amounts = append(next.amounts, 0)
+			next.most = append(next.most, p.total())
 		}
 	}
 	return &next
@@ -188,7 +192,8 @@ func (r *Round) settleTimes() bool {
 	for _, res := range r.crowded {
 		if !res.settled {
 			first := res.firstInCrowds(r.open, r.backfillEnd)
-			res.plan, res.settled, changed = res.extended(r.open, first), true, true
+			res.plan = res.extended(r.open, first)
+			res.settled, changed = true, true
 			res.shape.firstToEnd = first
 		}
 	}

@@ -89,7 +89,8 @@ func Prepare(ctx context.Context, endpoints []string, current bool) (s check.Sta
 	if err := send(ctx, c, o); err != nil {
 		return s, 0, fmt.Errorf("read the fixture: %w", err)
 	}
-	s.Revision, s.Providers, s.Numbered = o.Revision, *o.Providers, current
+	s.Revision, s.Providers = o.Revision, *o.Providers
+	s.Numbered = current
 	return s, o.Index, nil
 }
 
