@@ -118,11 +118,11 @@ func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, 
 			p.definitions[key] = i
 		}
 	}
-	if len(additions) == 0 && !total.exceeds(limit) {
-		return p.plan, nil
-	}
 	if err := p.checkLookalikes(); err != nil {
 		return nil, err
+	}
+	if len(additions) == 0 && !total.exceeds(limit) {
+		return p.plan, nil
 	}
 	for _, a := range additions {
 		p.addNode(a.id, a.parent, isMachine(a.traits))

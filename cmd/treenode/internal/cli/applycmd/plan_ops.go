@@ -138,11 +138,8 @@ func (p *plan) newNames(yield func(id, name string) bool) {
 }
 
 // checkLookalikes rejects two new names that look the same. The cluster does so too, but in a dry
-// run it sees only the names of one step.
+// run it sees only the names of one step, and it is not asked to if the file restores such a pair.
 func (p *plan) checkLookalikes() error {
-	if p.farm.restoresLookalikes() {
-		return nil
-	}
 	check := func(seen map[string]string, id, name, key string) error {
 		if other := seen[key]; other != "" && other != name {
 			return cmdutil.Usagef("%s: the names %q and %q look the same: make them identical or clearly different. Nothing was changed",
@@ -153,7 +150,11 @@ func (p *plan) checkLookalikes() error {
 	}
 	providers, aggregates := map[string]string{}, map[string]string{}
 	for _, name := range p.farm.newAggregates {
-		if err := check(aggregates, "", name, confusable.AggregateKey(name)); err != nil {
+		key := confusable.AggregateKey(name)
+		if p.farm.pinned[name] != "" && p.farm.pinned[aggregates[key]] != "" {
+			continue // the file restores both
+		}
+		if err := check(aggregates, "", name, key); err != nil {
 			return err
 		}
 	}
