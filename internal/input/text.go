@@ -2,6 +2,7 @@ package input
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -18,7 +19,8 @@ const replacement = string(utf8.RuneError)
 func Text(name string, content []byte) ([]byte, error) {
 	text, number := decode(content), 0
 	// decode turns half a character at the end of UTF-16 into a replacement character.
-	truncated := bytes.HasSuffix(text, []byte(replacement)) && len(content)%2 == 1 && !utf8.Valid(content)
+	endsIn := func(s string) bool { return bytes.HasSuffix(content, []byte(s)) }
+	truncated := bytes.HasSuffix(text, []byte(replacement)) && !slices.ContainsFunc([]string{replacement, "\xfd\xff", "\xff\xfd"}, endsIn)
 	for line := range bytes.Lines(text) {
 		number++
 		if bytes.IndexByte(line, 0) >= 0 {
