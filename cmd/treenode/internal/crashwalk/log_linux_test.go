@@ -122,7 +122,7 @@ func prepareFullLog(t *testing.T, s *setting) {
 	must(t, appendEntries(1, 2)(log))
 	earlier := map[string][]byte{}
 	for _, name := range []string{"wal-meta.db", "end"} {
-		path := filepath.Join(log.Path(), name)
+		path := filepath.Join(s.Root, "log", name)
 		earlier[path], err = os.ReadFile(path)
 		must(t, err)
 	}

@@ -18,7 +18,7 @@ func TestEarlierReleaseGetsAScriptsJobOnlyWhileTheFileIsUnchanged(t *testing.T) 
 			isNew, want bool
 		}{{"submitted", false, true}, {"edited", false, false}, {"edited", true, true}} {
 			writeFile(t, l.home+"/job.sh", c.text, 0o600)
-			them := Identity{Host: m.UUID, User: f.Self.User, Cluster: f.cluster(), Records: true, RunsStoredScripts: c.isNew}
+			them := Identity{Host: m.UUID, User: f.Self.User, Cluster: f.cluster(), Inherits: true, RunsStoredScripts: c.isNew}
 			if p := f.compare(m, them); (p == nil) != c.want {
 				t.Errorf("%+v: got the problem %+v", c, p)
 			}

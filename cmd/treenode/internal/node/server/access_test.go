@@ -108,8 +108,12 @@ func (c caller) expectOnAllPaths(t *testing.T, remedy string, s *Server, host st
 	}
 	c.expect(t, remedy, s.pprof.Addr, "GET /debug/pprof/cmdline", host)
 	// Package plain passes this request on, although net/http would reject it.
-	if status, body := c.send(t, addr, "GET /resource_providers", host, "Content-Length: x"); status != http.StatusBadRequest {
-		t.Errorf("an invalid length: got %d %q, want 400", status, body)
+	want := http.StatusBadRequest
+	if remedy != "" {
+		want = http.StatusForbidden
+	}
+	if status, body := c.send(t, addr, "GET /resource_providers", host, "Content-Length: x"); status != want {
+		t.Errorf("an invalid length: got %d %q, want %d", status, body, want)
 	}
 }
 

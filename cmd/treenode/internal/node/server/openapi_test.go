@@ -43,7 +43,7 @@ var sampleValues = map[string][]string{
 	"root_required": {"!COMPUTE_NODE"}, "group_policy": {"none"}, "same_subtree": {"_A"}, "request": {"req-1"},
 	"by": {"user", "project", "class", "model"}, "of": {"host-gpu-2", sampleClaim, "lab"}, "target": {"host"}, "kinds": {"class_name"},
 	"since": {"2000-01-01T00:00:00Z", "2100-01-01T00:00:00Z"}, "until": {"2000-01-01T00:10:00Z", "2100-01-01T00:00:00Z"},
-	"after": {"1", sampleGPU},
+	"after": {"1", sampleGPU}, "holding": {"101"},
 }
 
 // neededQueries has what a route needs beside its required parameters.
