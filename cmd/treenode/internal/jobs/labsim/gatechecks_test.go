@@ -177,6 +177,9 @@ func (l *lab) compareOutsideQueue(j *labJob, record wire.Job) {
 // compareOutOfTouch judges a deferred job that is shown as out of touch.
 func (l *lab) compareOutOfTouch(j *labJob, record wire.Job) {
 	lag := allowance{j.submission.hasAccessSince(), atOnce}
+	if j.restored() { // the waiter's first look at its gates fails, and it pauses before the second
+		lag.length = gateLag
+	}
 	switch {
 	case j.comesAfter(wire.JobLost, ""):
 		l.differs(accurate, lag, outOfTouchInDoubt, j)
