@@ -72,7 +72,7 @@ func (f *machineFiller) fillInWindows() int64 {
 		usable := func(nodeIdx int32) bool {
 			s := v.supplyOf(nodeIdx, d.class)
 			isPart := !d.indivisible && s.minAmount < d.amount
-			return v.canSupply(nodeIdx, int32(i)) && (s.allows(d.amount) || (isPart && v.addsUp(nodeIdx, d.class)))
+			return v.canSupply(nodeIdx, int32(i)) && (s.allows(d.amount) || (isPart && v.addsUp(nodeIdx, d.class))) //nolint:gosec // few demands
 		}
 		add(true, usable)
 		for _, r := range v.openRequirements {

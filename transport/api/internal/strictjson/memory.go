@@ -21,7 +21,7 @@ const (
 
 // count charges for a new value of the given size.
 func (d *decoder) count(size uintptr) *wire.Error {
-	d.bytesLeft -= max(minValueBytes, int(size)) //nolint:gosec // the size of a type
+	d.bytesLeft -= max(minValueBytes, int(size))
 	if d.bytesLeft < 0 {
 		return apierr.New(wire.CodeTooLarge, d.fieldPath(), "the body has too many values; split the request")
 	}
