@@ -43,7 +43,7 @@ func TestTreeClaimAndRejection(t *testing.T) {
 	if built.JSON200 == nil {
 		t.Fatalf("got %s, want two new providers", built.Body)
 	}
-	stocked, err := c.SetInventoriesWithResponse(ctx, "box", nil, SetInventoriesJSONRequestBody{Inventories: map[string]Inventory{"VCPU": {Total: 4}}})
+	stocked, err := c.SetInventoriesWithResponse(ctx, "box", nil, SetInventoriesJSONRequestBody{Inventories: map[string]Inventory{"VCPU": {Total: new(int64(4))}}})
 	check(t, err)
 	if stocked.JSON200 == nil {
 		t.Fatalf("got %s, want a new inventory", stocked.Body)
