@@ -81,6 +81,9 @@ g() { echo "${FUNCNAME[1]} ${BASH_SOURCE[1]##*/} ${BASH_LINENO[0]}"; }; g
 		{"flock", "flock outer sh DIR/job.sh", `flock lock cp "$0" out; cat out; flock "$0" grep -n 3 "$0"; wc -l <"$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `(flock -n 0; flock -n "$(dirname "$0")/job.sh" echo unlocked) <"$0"` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `(flock -n 0 2>/dev/null; flock -n "$(dirname "$0")/job.sh" echo unlocked) <"$0"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `t=5; (flock -w "$t" 2>&1 "0"; flock -n "$(dirname "$0")/job.sh" echo unlocked) <"$0"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `fd=0; (flock $fd; flock -n "$(dirname "$0")/job.sh" echo unlocked) <"$0"` + "\n" + posix},
+		{"flock", "sh DIR/job.sh", `flock lock sleep 0; wc -l <"$0" # not flock -n 0` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `exec 9<"$0"; flock 9; flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 		{"flock", "sh DIR/job.sh", `tail -n 1 "$0"; flock -n "$0" flock -n "$(dirname "$0")/job.sh" echo unlocked` + "\n" + posix},
 	} {
