@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"mvdan.cc/sh/v3/syntax"
-
-	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file finds a script that ends while its work still runs in the background.
@@ -24,8 +22,8 @@ const statusCommands = "date df free hostname nvidia-smi pgrep ps rocm-smi uptim
 // viewers are the programs with which a script looks at a log. They are work only if they write or follow a file.
 const viewers = "awk cat cut du egrep grep head less ls more sort stat tac tail tr uniq wc"
 
-// maxPeekDelay is the longest sleep after which a script is taken to look at how its work has started.
-const maxPeekDelay = 5 * time.Minute
+// maxPause is the longest sleep that is taken to let work start. A longer one is the job's time limit.
+const maxPause = 5 * time.Minute
 
 // maxBriefPause is the longest sleep before "kill $!" that is not taken for the time limit of all work in the background.
 const maxBriefPause = 10 * time.Second
@@ -33,21 +31,14 @@ const maxBriefPause = 10 * time.Second
 // maxStagger is how long a script may pause between the starts of its work.
 const maxStagger = time.Hour
 
-// briefPause and shortPause match the times up to 10 and below 100 seconds.
-var briefPause, shortPause = lazyregexp.New(`^(10|\d?(\.\d+)?)s?$`), lazyregexp.New(`^(\d\ds?|1m)$`)
-
 // work is a statement that runs a program, or waits for one.
 type work struct {
 	at           place
 	inBackground bool
 	// followsPause is set if the script has paused since it started other work in the background.
 	followsPause bool
-	// isDetached is set if the work is started as if it could outlive the script, as with nohup.
-	isDetached bool
 	// slept is how long the script has slept since it started the work.
 	slept time.Duration
-	// awaited is set for a sleep that is the time limit of this work, unless the script then reports on the work.
-	awaited *work
 	// earlier is the work in the background that "kill $!" would leave running. It is this work if a monitor was started after it.
 	earlier *work
 	// isSpared is set if the script has killed a later program, but not this work.
@@ -101,11 +92,8 @@ func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
 		s.noteForeground(at)
 	case name == "timeout" && len(args) > 2 && args[2] == "tail":
 		s.noteSleep(at, args[1])
-		s.notePeek()
-	case !at.writesFile && (isListed(viewers, name) || (name == "sed" && slices.Contains(args, "-n"))):
-		s.notePeek()
+	case !at.writesFile && (isListed(viewers, name) || (name == "sed" && slices.Contains(args, "-n"))): // a look at a log
 	case isListed("echo printf "+statusCommands, name):
-		s.notePeek()
 	case !isListed(builtins, args[0]):
 		s.noteForeground(at)
 	}
@@ -127,16 +115,8 @@ func (s *shell) noteKill(at place, args []string, killsLast bool) {
 	}
 }
 
-// notePeek follows a message, or a look at a log. A sleep before it has only given the work time to start.
-func (s *shell) notePeek() {
-	if s.lastWork != nil && s.lastWork.awaited != nil {
-		s.lastWork = s.lastWork.awaited
-	}
-}
-
 // noteSleep tells a pause from a sleep that is the job's time limit, as in "server & sleep 8h".
 func (s *shell) noteSleep(at place, length string) {
-	isPause := at.inLoop || briefPause.MatchString(length) || (s.pauses > 0 && shortPause.MatchString(length))
 	started := s.lastWork
 	if started != nil && !started.inBackground {
 		started = nil
@@ -144,14 +124,13 @@ func (s *shell) noteSleep(at place, length string) {
 	if at.inLoop || started != nil {
 		s.pauses++
 	}
-	limit := &work{at: at}
-	if d, ok := sleepTime(length); ok && started != nil && d <= maxPeekDelay {
+	d, ok := sleepTime(length)
+	isPause := ok && d <= maxPause
+	if isPause && started != nil {
 		started.slept += d
-		limit.awaited = started
-		isPause = isPause || started.isDetached
 	}
-	if !isPause {
-		s.lastWork = limit
+	if !isPause && !at.inLoop {
+		s.lastWork = &work{at: at}
 	}
 }
 

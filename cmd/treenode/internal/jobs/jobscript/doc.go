@@ -19,8 +19,9 @@
 // A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to
 // the command: "./job.sh" becomes, for example, "/bin/bash ./job.sh".
 //
-// A script counts as leaving work in the background if its last "&" is followed only by short sleeps, status commands such
-// as date and ps, a look at a log, or builtins other than wait. Its job fails if the script ends within 10 seconds, apart
-// from those sleeps, while its programs still run, or within an hour if the script sleeps between starting them.
+// A script counts as leaving work in the background if its last "&" is followed only by sleeps of up to five minutes, status
+// commands such as date and ps, a look at a log, or builtins other than wait.
+// Its job fails if the script ends within 10 seconds, apart from those sleeps, while its programs still run, or within an
+// hour if the script sleeps between starting them.
 // A kill counts as the intended end of that work, except that "kill $!" ends only the last of several programs.
 package jobscript
