@@ -2,6 +2,8 @@ package submit
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -12,6 +14,9 @@ import (
 )
 
 // This file stores the shell script that a job's command names, so that the job runs it as it was submitted.
+
+// tooLarge takes the place of a file's name for a shell script of over jobscript.MaxStoredBytes.
+const tooLarge = "-"
 
 // scriptKey identifies the use of a file by the jobs of a batch.
 type scriptKey struct {
@@ -54,10 +59,18 @@ func (b *Batch) findShellScript(job *order.Job) *order.ShellScript {
 	key := scriptKey{path, location.IsProgram()}
 	file, isRead := b.shellScripts[key]
 	if !isRead {
-		if text := readScript(path); text != nil && location.CanStore(text) {
+		switch text := readScript(path); {
+		case text == nil:
+		case location.CanStore(text):
 			file = b.AddFile(text)
+		case len(text) > jobscript.MaxStoredBytes && location.IsShellScript(text):
+			file = tooLarge
 		}
 		b.shellScripts[key] = file
+	}
+	if file == tooLarge {
+		b.oversized[job.ID] = path
+		return nil
 	}
 	if file == "" {
 		return nil
@@ -65,12 +78,29 @@ func (b *Batch) findShellScript(job *order.Job) *order.ShellScript {
 	return &order.ShellScript{Location: location, Path: []byte(path), File: file}
 }
 
-// readScript returns nil for a file that is missing, empty, too large or not a regular file. An earlier job may still write it.
+// CheckScriptSizes returns a refusal if a job's shell script is too large to store, unless the job has NoScriptChecks.
+func (b *Batch) CheckScriptSizes() error {
+	for _, o := range b.Orders {
+		if path := b.oversized[o.Job.ID]; path != "" && !o.NoScriptChecks {
+			return fmt.Errorf("%s has over %d MiB, which is too much to check or store, so an edit would change the waiting job. "+
+				"Split the script, or move its data to another file", path, jobscript.MaxStoredBytes>>20)
+		}
+	}
+	return nil
+}
+
+// readScript returns nil for a file that is missing, empty or not a regular file. An earlier job may still write it. Of a file
+// that is too large to store, it returns one byte more than the limit.
 func readScript(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > jobscript.MaxStoredBytes {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, err := os.ReadFile(path)
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close() //nolint:errcheck // it was only read
+	text, err := io.ReadAll(io.LimitReader(file, jobscript.MaxStoredBytes+1))
 	if err != nil || len(text) == 0 {
 		return nil
 	}
