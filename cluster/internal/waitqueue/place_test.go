@@ -81,6 +81,7 @@ type visitor struct {
 	gpus     int64
 	cpus     int64       // instead of GPUs
 	lock     tree.UUID   // a lock's provider, instead of GPUs
+	without  []string    // forbidden traits
 	within   []tree.UUID // the claims of the jobs in which the visitor runs
 	lasts    time.Duration
 	ticket   string
@@ -118,7 +119,7 @@ func (v *visitor) poll() bool {
 			consumer, _ = tree.ParseUUID(jobid.Submitted.Mark(consumer.String()))
 		}
 		choice := &candidates.Choice{
-			Request:   candidates.Request{Rules: candidates.OneMachine, Below: v.lock, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}}}},
+			Request:   candidates.Request{Rules: candidates.OneMachine, Below: v.lock, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}, Forbidden: v.without}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
 		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice, v.within...), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
