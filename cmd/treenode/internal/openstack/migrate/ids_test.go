@@ -77,3 +77,51 @@ func TestHeldIDsSurviveExportAndImport(t *testing.T) {
 	_, _, err = migrate.ReadStream(strings.NewReader(strings.Replace(text, `"version":5`, `"version":4`, 1)))
 	wantPart(t, err, "has ids, which version 4")
 }
+
+func TestMergeChecksIDsBeforeItWrites(t *testing.T) {
+	// fill creates a pool in a cluster, and a consumer that has one of its addresses.
+	fill := func(t *testing.T, c *client.Client, inventory client.Inventory, consumer int, ids ...string) {
+		t.Helper()
+		pool := client.PopulateProvider{UUID: uuidOf(1, 1), Name: "pool", Inventories: map[string]client.Inventory{"IPV4_ADDRESS": inventory}}
+		if _, err := c.Populate(t.Context(), pool); err != nil {
+			t.Fatal(err)
+		}
+		allocation := client.Allocation{Provider: "pool", Resources: map[string]int64{"IPV4_ADDRESS": 1}}
+		if ids != nil {
+			allocation.IDs = map[string][]string{"IPV4_ADDRESS": ids}
+		}
+		if _, err := c.Claim(t.Context(), client.ConsumerClaim{UUID: uuidOf(2, consumer), Allocations: []client.Allocation{allocation}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	from := connect(t, clienttest.New(t).URL)
+	fill(t, from, client.Inventory{IDs: "10.0.0.1-10.0.0.2"}, 1, "10.0.0.1")
+	source, _ := readCluster(t, from)
+	numbered := client.Inventory{IDs: "10.0.0.1-10.0.0.3"}
+	for name, c := range map[string]struct {
+		inventory client.Inventory
+		consumer  int
+		ids       []string
+		want      string
+	}{
+		"a taken id":           {numbered, 2, []string{"10.0.0.1"}, "which the source's consumer " + uuidOf(2, 1) + " has too"},
+		"an id that would go":  {numbered, 2, []string{"10.0.0.3"}, "which the source's inventory lacks"},
+		"a claim without ids":  {client.Inventory{Total: 2}, 2, nil, "but the source's inventory is numbered"},
+		"another id":           {numbered, 2, []string{"10.0.0.2"}, ""},
+		"the same consumer":    {numbered, 1, []string{"10.0.0.1"}, ""},
+		"one that is replaced": {numbered, 1, []string{"10.0.0.3"}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			to := clienttest.New(t)
+			fill(t, connect(t, to.URL), c.inventory, c.consumer, c.ids...)
+			if c.want == "" {
+				runImport(t, source, to, migrate.PlanOptions{Merge: true})
+				return
+			}
+			target, known := readCluster(t, connect(t, to.URL))
+			_, err := migrate.NewPlan(source, target, known, migrate.PlanOptions{Merge: true})
+			wantPart(t, err, c.want)
+			runImport(t, source, to, migrate.PlanOptions{Prune: true})
+		})
+	}
+}
