@@ -1,5 +1,5 @@
-// Command measure takes the measurements that "treenode bench" cannot, because
-// they kill, restart or add nodes.
+// Command measure takes the measurements that "treenode bench" cannot, such as
+// those that kill, restart or add nodes.
 //
 //	go run ./scripts/measure failover       how long writes and locks stop when the leader is killed or paused; needs etcd in PATH
 //	go run ./scripts/measure watchers       1,000 watchers: the write rate that they follow, and their effect on others; needs etcd in PATH
@@ -7,6 +7,9 @@
 //	go run ./scripts/measure -providers 1000000 large
 //	                                        trees of ten with two consumers per provider: memory, claims, a search,
 //	                                        the cost of snapshots, a joining node, a restart; takes minutes
+//	go run ./scripts/measure growth [WORD...]
+//	                                        the CPU time of each feature through each interface, on several shapes at two
+//	                                        sizes; only the rows whose names have all the words, such as "racks" and "page"
 //
 // It builds the binary first, and prints the machine with the results, since
 // they depend on it.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,7 @@ func (f *forest) claim(ctx context.Context, i int64) error {
 
 // measureLarge measures the figures for one million providers in docs/reference/figures.md.
 func measureLarge(ctx context.Context, w workload) (failed error) {
+	w.providers = cmp.Or(w.providers, 100_000)
 	cluster, err := w.start(ctx)
 	if err != nil {
 		return err
@@ -162,7 +164,7 @@ func (f *forest) search(ctx context.Context, cluster *stage.Cluster, size string
 	var times []time.Duration
 	for range 200 {
 		began := time.Now()
-		body, err := get(ctx, url)
+		body, _, err := send(ctx, http.MethodGet, url, "")
 		if err != nil {
 			return err
 		}
@@ -176,23 +178,25 @@ func (f *forest) search(ctx context.Context, cluster *stage.Cluster, size string
 	return nil
 }
 
-func get(ctx context.Context, url string) (body string, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+// send sends a request to either API. Any status but a success is also an error.
+func send(ctx context.Context, method, url, body string) (response string, status int, err error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
+	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("OpenStack-API-Version", "placement 1.39")
 	r.Header.Set("X-Auth-Token", "admin")
 	a, err := http.DefaultClient.Do(r)
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	defer func() { err = errors.Join(err, a.Body.Close()) }()
 	b, err := io.ReadAll(io.LimitReader(a.Body, 64<<20))
-	if err == nil && a.StatusCode != http.StatusOK {
+	if err == nil && a.StatusCode >= http.StatusMultipleChoices {
 		err = fmt.Errorf("%s: %.300s", a.Status, b)
 	}
-	return string(b), err
+	return string(b), a.StatusCode, err
 }
 
 // claimDuringSnapshots claims until it has seen snapshots start and finish, and compares latencies with

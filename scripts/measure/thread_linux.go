@@ -23,3 +23,12 @@ func sleepThread(d time.Duration) {
 	pause := unix.NsecToTimespec(int64(d))
 	_ = unix.Nanosleep(&pause, nil) // a signal only makes it shorter
 }
+
+// processCPUTime returns the CPU time that all threads of a process have used.
+func processCPUTime(pid int) (time.Duration, error) {
+	// This is what clock_getcpuclockid returns. The times in /proc are too coarse.
+	clock := int32(^pid<<3 | 2) //nolint:gosec // a process ID has at most 22 bits
+	var used unix.Timespec
+	err := unix.ClockGettime(clock, &used)
+	return time.Duration(used.Nano()), err
+}

@@ -12,3 +12,5 @@ func pinThread(int) error { return errors.ErrUnsupported }
 func makeThreadRealTime() error { return errors.ErrUnsupported }
 
 func sleepThread(d time.Duration) { time.Sleep(d) }
+
+func processCPUTime(int) (time.Duration, error) { return 0, errors.ErrUnsupported }

@@ -1,0 +1,203 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/scripts/stage"
+)
+
+const (
+	// A feature runs up to growthRuns times, until it has used growthBudget of CPU time. The cheapest run counts,
+	// because garbage collection and the node's other work only add to a run.
+	growthRuns   = 3
+	growthBudget = 20 * time.Millisecond
+	// growthTimeout is above the node's limit for a request, so that the node's own error is reported.
+	growthTimeout = 30 * time.Second
+)
+
+// growthRow is the CPU time of one feature on one shape, at the usual size and at ten times that.
+type growthRow struct {
+	shape   string
+	feature feature
+	cost    [2]time.Duration
+	err     error // a cost is then only the time until the failure
+}
+
+func (r *growthRow) name() string { return r.shape + ", " + r.feature.via + ": " + r.feature.name }
+
+func (r *growthRow) ratio() float64 { return float64(r.cost[1]) / float64(r.cost[0]) }
+
+// measureGrowth prints every row, the greatest ratio first. It fails afterwards if a feature has failed.
+func measureGrowth(ctx context.Context, w workload) error {
+	size := cmp.Or(w.providers, 10_000)
+	rows, failed := growthRows(ctx, w, [2]int{size / 10, size})
+	if failed != nil {
+		return failed
+	}
+	printHeader("row", fmt.Sprintf("CPU ms at %d", size/10), fmt.Sprintf("at %d", size), "ratio")
+	for _, r := range rows {
+		printRow(r.name(), fmt.Sprintf("%.2f", r.cost[0].Seconds()*1000), fmt.Sprintf("%.2f", r.cost[1].Seconds()*1000), fmt.Sprintf("%.1fx", r.ratio()))
+		if r.err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", r.name(), r.err))
+		}
+	}
+	return failed
+}
+
+// growthRows measures the rows whose names contain all of w.words, and sorts them.
+func growthRows(ctx context.Context, w workload, sizes [2]int) ([]*growthRow, error) {
+	var all []*growthRow
+	for _, s := range shapes {
+		var rows []*growthRow
+		for _, f := range features {
+			r := &growthRow{shape: s.name, feature: f}
+			if !slices.ContainsFunc(w.words, func(word string) bool { return !strings.Contains(r.name(), word) }) {
+				rows = append(rows, r)
+			}
+		}
+		if len(rows) == 0 {
+			continue
+		}
+		for i, size := range sizes {
+			err := withSite(ctx, w, s, size, func(site *site) {
+				for _, r := range rows {
+					cost, err := site.cost(ctx, r.feature)
+					r.cost[i], r.err = cost, cmp.Or(r.err, err)
+				}
+			})
+			if err != nil {
+				return nil, fmt.Errorf("%s of size %d: %w", s.name, size, err)
+			}
+		}
+		all = append(all, rows...)
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("no row has all of the words %q", w.words)
+	}
+	slices.SortStableFunc(all, func(a, b *growthRow) int { return cmp.Compare(b.ratio(), a.ratio()) })
+	return all, nil
+}
+
+// site is one node that holds a shape.
+type site struct {
+	shape
+	size    int
+	client  *client.Client
+	program string
+	dir     string
+	url     string
+	pid     int
+	// commands is the CPU time of the commands that have ended.
+	commands time.Duration
+	// waiters are the goroutines whose claims wait in the queue.
+	waiters sync.WaitGroup
+}
+
+// withSite starts a node, builds the shape on it, calls use, and stops the node.
+func withSite(ctx context.Context, w workload, shape shape, size int, use func(*site)) (failed error) {
+	dir, err := os.MkdirTemp(w.dir, "")
+	if err != nil {
+		return err
+	}
+	program, err := filepath.Abs(w.binary)
+	if err != nil {
+		return err
+	}
+	cluster, err := stage.StartCluster(ctx, stage.Config{
+		Program: program, Dir: dir, Nodes: 1, Loopback: true, Args: []string{"--audit-dir", filepath.Join(dir, "audit")},
+		Client: []client.Option{client.WithTimeout(growthTimeout), client.WithAttemptTimeout(growthTimeout)},
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { failed = errors.Join(failed, cluster.End(ctx), os.RemoveAll(dir)) }()
+	s := &site{shape: shape, size: size, client: cluster.Client, program: program, dir: dir, url: cluster.Endpoint(0), pid: cluster.PID(0)}
+	defer s.waiters.Wait()
+	building, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := s.build(building); err != nil {
+		return err
+	}
+	use(s)
+	return ctx.Err()
+}
+
+// cost returns the CPU time that the node and the caller need for a feature.
+func (s *site) cost(ctx context.Context, f feature) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
+	defer cancel()
+	var costs []time.Duration
+	var total time.Duration
+	for len(costs) < growthRuns && total < growthBudget {
+		before, errBefore := s.cpuTime()
+		errRun := f.run(ctx, s)
+		after, errAfter := s.cpuTime()
+		if err := errors.Join(errBefore, errRun, errAfter); err != nil {
+			return after - before, err
+		}
+		costs = append(costs, after-before)
+		total += after - before
+	}
+	return slices.Min(costs), nil
+}
+
+func (s *site) cpuTime() (time.Duration, error) {
+	node, errNode := processCPUTime(s.pid)
+	own, errOwn := processCPUTime(os.Getpid())
+	return node + own + s.commands, errors.Join(errNode, errOwn)
+}
+
+// expand replaces the variables in a command line or request. $MANY grows with the size, so a
+// feature that reads the whole shape for each of many things has a ratio near 100.
+func (s *site) expand(text string) string {
+	return strings.NewReplacer(
+		"$CLASS", s.class, "$MANY", strconv.Itoa(s.size/20), "$UUID", spareConsumer, "$LEAF", leafUUID, "$AGGREGATE", aggregateUUID(0),
+	).Replace(text)
+}
+
+// command runs treenode without the user's settings. The line's arguments are separated by spaces.
+func (s *site) command(ctx context.Context, line string, stdout io.Writer) error {
+	cmd := exec.CommandContext(ctx, s.program, strings.Fields(s.expand(line))...) //nolint:gosec // the program to measure
+	var stderr bytes.Buffer
+	cmd.Dir = s.dir
+	cmd.Env = []string{"HOME=" + s.dir, "PATH=" + os.Getenv("PATH"), "TREENODE_ENDPOINTS=" + s.url, "TREENODE_RUN_DIR=" + s.dir}
+	cmd.Stdout, cmd.Stderr = stdout, &stderr
+	err := cmd.Run()
+	if cmd.ProcessState != nil {
+		s.commands += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %.300s", err, &stderr)
+	}
+	return nil
+}
+
+// request sends "METHOD PATH" or "METHOD PATH BODY". With "409 " in front, the request must be refused.
+func (s *site) request(ctx context.Context, line string) error {
+	line, refused := strings.CutPrefix(s.expand(line), "409 ")
+	method, rest, _ := strings.Cut(line, " ")
+	path, body, _ := strings.Cut(rest, " ")
+	_, status, err := send(ctx, method, s.url+path, body)
+	if !refused {
+		return err
+	}
+	if status != http.StatusConflict {
+		return errors.Join(fmt.Errorf("got status %d, want 409", status), err)
+	}
+	return nil
+}
