@@ -88,13 +88,10 @@ func (f *machineFiller) fillInWindows() int64 {
 // A claim makes its own child fuller and leaves the others as they were, so the order holds.
 func (w *windowFiller) fillSubtree(subtree int32, depth int) {
 	v := w.view
-	var children []int32
-	for child := subtree + 1; child < v.nodes[subtree].end && depth < maxFillDepth; child = v.nodes[child].end {
-		children = append(children, child)
-	}
-	slices.SortStableFunc(children, func(a, b int32) int { return compareFractions(v.remainingShare(a), v.remainingShare(b)) })
-	for _, child := range children {
-		w.fillSubtree(child, depth+1)
+	if depth < maxFillDepth {
+		for _, child := range v.fullestFirst(subtree) {
+			w.fillSubtree(child, depth+1)
+		}
 	}
 	for size := minWindow; w.times < math.MaxInt32 && w.work.step(); {
 		possible, mayGrow := w.selectNodes(subtree, size)
