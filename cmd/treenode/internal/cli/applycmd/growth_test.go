@@ -77,3 +77,43 @@ func TestEndlessInputTakesOnlyItsLimit(t *testing.T) {
 		t.Errorf("got %v after reading %d bytes and allocating %d, want an error within %d", err, in.read, allocated, limit)
 	}
 }
+
+// racksOf returns a file with racks of two hosts below one root. Only the very last host has the traits.
+func racksOf(root string, racks int, traits string) string {
+	var file strings.Builder
+	fmt.Fprintf(&file, "- {name: %s}\n", root)
+	for i := range racks {
+		fmt.Fprintf(&file, "- {name: %s-%d, parent: %[1]s}\n", root, i)
+		fmt.Fprintf(&file, "- {name: %s-%d-a, parent: %[1]s-%[2]d, inventories: {VCPU: 1}}\n", root, i)
+		fmt.Fprintf(&file, "- {name: %s-%d-b, parent: %[1]s-%[2]d, inventories: {VCPU: 1}}\n", root, i)
+	}
+	return strings.TrimSuffix(file.String(), "}\n") + ", traits: [" + traits + "]}\n"
+}
+
+func TestLookingForMachinesIsLinear(t *testing.T) {
+	var allocations [2]uint64
+	for i, racks := range []int{50, 400} {
+		store := clienttest.New(t)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		mustApply(t, store.URL, "providers:\n"+racksOf("site", racks, "COMPUTE_NODE"))
+		runtime.ReadMemStats(&after)
+		allocations[i] = after.Mallocs - before.Mallocs
+	}
+	if allocations[1] > 12*allocations[0] {
+		t.Errorf("got %d allocations for 50 racks and %d for 400, want at most 12 times as many", allocations[0], allocations[1])
+	}
+}
+
+func TestOnlyRacksOfUnmarkedTreesAreNoted(t *testing.T) {
+	file := "providers:\n" + racksOf("east", 2, "COMPUTE_NODE") + racksOf("west", 2, "")
+	out, err := execute(t, NewApply(), clienttest.New(t).URL, file, "-f", "-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rack, want := range map[string]bool{"east-0": false, "east-1": false, "west-0": true, "west-1": true} {
+		if got := strings.Contains(out, "no provider in "+rack+" is marked"); got != want {
+			t.Errorf("a note on %s: got %t, want %t in:\n%s", rack, got, want, out)
+		}
+	}
+}

@@ -28,8 +28,9 @@ func (f *Farm) unmarkedNotes() []string {
 		}
 		below[d.Parent] = append(below[d.Parent], d.Name)
 	}
+	marked := map[string]bool{}
 	for _, id := range parents {
-		if len(below[id]) < 2 || len(lines) == search.MaxRemarks || f.isMarked(id) {
+		if len(below[id]) < 2 || len(lines) == search.MaxRemarks || f.isMarked(id, marked) {
 			continue
 		}
 		parent, err := f.tree.Data(id)
@@ -50,13 +51,21 @@ func isHost(inventories map[string]wire.Inventory) bool {
 	return false
 }
 
-// isMarked reports whether any provider in the same tree is marked as a machine.
-func (f *Farm) isMarked(id string) bool {
+// isMarked reports whether any provider in the same tree is marked as a machine. It adds the result for
+// all of the tree's providers to known, so that each tree is read once.
+func (f *Farm) isMarked(id string, known map[string]bool) bool {
+	if marked, ok := known[id]; ok {
+		return marked
+	}
 	all, err := f.tree.UUIDsInTree(id)
-	return err != nil || slices.ContainsFunc(all, func(id string) bool {
+	marked := err != nil || slices.ContainsFunc(all, func(id string) bool {
 		d, err := f.tree.Data(id)
 		return err == nil && isMachine(d.Traits)
 	})
+	for _, member := range all {
+		known[member] = marked
+	}
+	return marked
 }
 
 // isMachine reports whether traits mark a provider as one machine.
