@@ -45,10 +45,11 @@ func (r *growthRow) ratio() float64 { return float64(r.cost[1]) / float64(r.cost
 // measureGrowth prints every row, the greatest ratio first. It fails afterwards if a feature has failed.
 func measureGrowth(ctx context.Context, w workload) error {
 	size := cmp.Or(w.providers, 10_000)
-	rows, failed := growthRows(ctx, w, [2]int{size / 10, size})
+	rows, failed := growthRows(ctx, w, size/10, size)
 	if failed != nil {
 		return failed
 	}
+	slices.SortStableFunc(rows, func(a, b *growthRow) int { return cmp.Compare(b.ratio(), a.ratio()) })
 	printHeader("row", fmt.Sprintf("CPU ms at %d", size/10), fmt.Sprintf("at %d", size), "ratio")
 	for _, r := range rows {
 		printRow(r.name(), fmt.Sprintf("%.2f", r.cost[0].Seconds()*1000), fmt.Sprintf("%.2f", r.cost[1].Seconds()*1000), fmt.Sprintf("%.1fx", r.ratio()))
@@ -59,17 +60,11 @@ func measureGrowth(ctx context.Context, w workload) error {
 	return failed
 }
 
-// growthRows measures the rows whose names contain all of w.words, and sorts them.
-func growthRows(ctx context.Context, w workload, sizes [2]int) ([]*growthRow, error) {
+// growthRows measures the rows that w.words select, at one or two sizes.
+func growthRows(ctx context.Context, w workload, sizes ...int) ([]*growthRow, error) {
 	var all []*growthRow
 	for _, s := range shapes {
-		var rows []*growthRow
-		for _, f := range features {
-			r := &growthRow{shape: s.name, feature: f}
-			if !slices.ContainsFunc(w.words, func(word string) bool { return !strings.Contains(r.name(), word) }) {
-				rows = append(rows, r)
-			}
-		}
+		rows := selectRows(s, w.words)
 		if len(rows) == 0 {
 			continue
 		}
@@ -89,14 +84,25 @@ func growthRows(ctx context.Context, w workload, sizes [2]int) ([]*growthRow, er
 	if len(all) == 0 {
 		return nil, fmt.Errorf("no row has all of the words %q", w.words)
 	}
-	slices.SortStableFunc(all, func(a, b *growthRow) int { return cmp.Compare(b.ratio(), a.ratio()) })
 	return all, nil
+}
+
+// selectRows returns the rows of a shape whose names contain all of the words.
+func selectRows(s shape, words []string) (rows []*growthRow) {
+	for _, f := range features {
+		r := &growthRow{shape: s.name, feature: f}
+		if !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(r.name(), word) }) {
+			rows = append(rows, r)
+		}
+	}
+	return rows
 }
 
 // site is one node that holds a shape.
 type site struct {
 	shape
 	size    int
+	area    string // the name of the last one
 	client  *client.Client
 	program string
 	dir     string
@@ -166,7 +172,8 @@ func (s *site) cpuTime() (time.Duration, error) {
 // feature that reads the whole shape for each of many things has a ratio near 100.
 func (s *site) expand(text string) string {
 	return strings.NewReplacer(
-		"$CLASS", s.class, "$MANY", strconv.Itoa(s.size/20), "$UUID", spareConsumer, "$LEAF", leafUUID, "$AGGREGATE", aggregateUUID(0),
+		"$CLASS", s.class, "$AREA", s.area, "$MANY", strconv.Itoa(min(s.size/20, 1000)),
+		"$UUID", spareConsumer, "$LEAF", leafUUID, "$AGGREGATE", aggregateUUID(0),
 	).Replace(text)
 }
 

@@ -25,24 +25,26 @@ func aggregateUUID(i int) string { return fmt.Sprintf("aaaaaaaa-0000-4000-8000-%
 
 // A shape is a cluster's contents at any size. All shapes use the same names, so that every feature runs on each:
 //
-//   - "top" is a root, and "area-0" is one of the providers with the trait CUSTOM_AREA.
+//   - "top" is a root, and each area has the trait CUSTOM_AREA.
 //   - Some suppliers of the class have the trait CUSTOM_FAST. The last supplier has leafUUID.
-//   - Half of each class is claimed, by consumers with the names "claim-0" and so on.
+//   - Half of the class is claimed, by consumers with the names "claim-0" and so on. The last supplier has room.
 //   - The root "licence" has the only CUSTOM_LICENCE.
 type shape struct {
 	name  string
 	class string
 	// add adds about n providers, or ids, below or beside "top".
 	add func(l *layout, n int)
+	// packed claims the first half of the units, as a search would. Otherwise every other unit is claimed.
+	packed bool
 	// busy adds waiting claims, limits and the records of jobs, in proportion to the size.
 	busy bool
 }
 
 var shapes = []shape{
-	{name: "racks", class: "PGPU", add: addRacks},
+	{name: "racks", class: "PGPU", add: addRacks, packed: true},
 	{name: "queue", class: "PGPU", add: func(l *layout, n int) { addRacks(l, n/2) }, busy: true},
 	// Each host is a root, and twenty of them share a disk.
-	{name: "cloud", class: "VCPU", add: func(l *layout, n int) {
+	{name: "cloud", class: "VCPU", packed: true, add: func(l *layout, n int) {
 		for i := range n / 2 {
 			host := l.add("area", "", "MEMORY_MB", 4096, "CUSTOM_AREA", "COMPUTE_NODE")
 			l.last().Aggregates = []string{aggregateUUID(i / 20)}
@@ -123,9 +125,9 @@ func (s *site) build(ctx context.Context) error {
 		{Name: "top"},
 	}}
 	s.add(l, s.size)
-	var claims []wire.Op
+	s.area = fmt.Sprintf("area-%d", l.counts["area"]-1)
 	var leaf *wire.PopulateProvider
-	units := 0
+	var units []string // the name of each unit's provider
 	for i := range l.providers {
 		p := &l.providers[i]
 		if p.Inventories[s.class].Total == 0 {
@@ -136,13 +138,18 @@ func (s *site) build(ctx context.Context) error {
 		}
 		leaf = p
 		for range p.Inventories[s.class].Total {
-			if units%2 == 0 {
-				claims = append(claims, s.claimOps(units/2, p.Name)...)
-			}
-			units++
+			units = append(units, p.Name)
 		}
 	}
 	leaf.UUID = leafUUID
+	var claims []wire.Op
+	for i := range len(units) / 2 {
+		provider := units[2*i]
+		if s.packed {
+			provider = units[i]
+		}
+		claims = append(claims, s.claimOps(i, provider)...)
+	}
 	if err := errors.Join(s.commit(ctx, createOps(l.providers)), s.commit(ctx, claims)); err != nil {
 		return err
 	}
@@ -236,8 +243,9 @@ func (s *site) addWaiters(ctx context.Context, n int) error {
 	}
 	return stage.Until(ctx, stage.WaitTimeout, func() error {
 		queue, err := s.client.Queue(ctx, client.OwnerFilter{})
-		if got := len(queue.Claims) + int(queue.Omitted); err == nil && got != n {
-			err = fmt.Errorf("got %d waiting claims, want %d", got, n)
+		// A new leader grants nothing while its queue is incomplete.
+		if got := len(queue.Claims) + int(queue.Omitted); err == nil && (got != n || queue.Incomplete) {
+			err = fmt.Errorf("got %d waiting claims, want a complete queue of %d", got, n)
 		}
 		return err
 	})
