@@ -128,7 +128,7 @@ func TestStepsOfManyConsumers(t *testing.T) {
 				choice.Request.Prefer, choice.Request.MaxSteps = prefer, 1<<30
 				var err error
 				if _, steps[i], err = placed(c.world(size).state(t), choice); err != nil {
-					t.Fatalf("%s: %v", name, err)
+					t.Fatalf("%s: got the error %v, want room for all consumers", name, err)
 				}
 			}
 			if steps[1] > 16*steps[0] {

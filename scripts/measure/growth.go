@@ -168,8 +168,8 @@ func (s *site) cpuTime() (time.Duration, error) {
 	return node + own + s.commands, errors.Join(errNode, errOwn)
 }
 
-// expand replaces the variables in a command line or request. $MANY grows with the size, so a
-// feature that reads the whole shape for each of many things has a ratio near 100.
+// expand replaces the variables in a command line or request. $MANY grows with the size, up to the greatest
+// count of a claim. So a feature that reads the whole shape for each of many things has a ratio near 100.
 func (s *site) expand(text string) string {
 	return strings.NewReplacer(
 		"$CLASS", s.class, "$AREA", s.area, "$MANY", strconv.Itoa(min(s.size/20, 1000)),

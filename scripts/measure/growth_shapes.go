@@ -243,7 +243,7 @@ func (s *site) addWaiters(ctx context.Context, n int) error {
 	}
 	return stage.Until(ctx, stage.WaitTimeout, func() error {
 		queue, err := s.client.Queue(ctx, client.OwnerFilter{})
-		// A new leader grants nothing while its queue is incomplete.
+		// A new leader holds claims back while its queue is incomplete.
 		if got := len(queue.Claims) + int(queue.Omitted); err == nil && (got != n || queue.Incomplete) {
 			err = fmt.Errorf("got %d waiting claims, want a complete queue of %d", got, n)
 		}
