@@ -78,3 +78,55 @@ func TestOnlyAdministratorsQueryFindsCordonedProvider(t *testing.T) {
 		l.want(200, token, "POST /v1/claims", fmt.Sprintf(body, "other"))
 	}
 }
+
+// A claim's names mean what the last acknowledged change has made of them, although the node's own state is older.
+func TestClaimFoundUsesCurrentNames(t *testing.T) {
+	swap := []tree.Op{
+		tree.RenameProvider{Provider: tree.ByName("other"), NewName: "retired"},
+		tree.RenameProvider{Provider: tree.ByName("box"), NewName: "other"},
+	}
+	for _, c := range []struct {
+		below, class string
+		status       int
+		want         string
+	}{
+		{"other", "VCPU", 200, `"box_NUMA0"`},
+		{"other", "PGPU", 200, `"box_gpu`}, // the former provider of that name has none
+		{"retired", "VCPU", 200, `"retired"`},
+		{"box", "VCPU", 404, "provider_not_found"},
+		{"box_NUMA0", "VCPU", 200, `"box_NUMA0"`},
+	} {
+		l := newStoredLab(t)
+		l.node.Behind = 2
+		l.apply(swap...)
+		got := l.want(c.status, "olga", "POST /v1/claims", fmt.Sprintf(`{"find": {"question": {"below": %q, "groups": [{"resources": {%q: 1}}]}}}`, c.below, c.class))
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s below %s: got %s, want it to contain %s", c.class, c.below, got, c.want)
+		}
+	}
+}
+
+// A refusal repeats the last explanation only for the same question, state and right to see holders.
+func TestRepeatedRefusalsAreExplained(t *testing.T) {
+	l := newStoredLab(t)
+	claim := func(status int, token, name string, vcpus int) string {
+		t.Helper()
+		return l.want(status, token, "POST /v1/claims",
+			fmt.Sprintf(`{"find": {"name": %q, "for_seconds": 60, "question": {"below": "other", "groups": [{"resources": {"VCPU": %d}}]}}}`, name, vcpus))
+	}
+	wantText := func(got, text string, present bool) {
+		t.Helper()
+		if strings.Contains(got, text) != present {
+			t.Errorf("got %s, want %s present = %v", got, text, present)
+		}
+	}
+	claim(200, "olga", "first", 4)
+	for range 2 {
+		wantText(claim(409, "olga", "late", 5), `"first"`, true)
+	}
+	wantText(claim(409, "bob", "late", 5), `"first"`, false)
+	wantText(claim(409, "olga", "late", 5), `"amount":5`, true)
+	wantText(claim(409, "olga", "late", 6), `"amount":6`, true)
+	claim(200, "olga", "second", 1)
+	wantText(claim(409, "olga", "late", 6), `"second"`, true)
+}
