@@ -49,7 +49,7 @@ func (n *scriptedNode) RoundTrip(r *http.Request) (*http.Response, error) {
 		took, code := n.serve(call, time.Duration(ms)*time.Millisecond)
 		part := wire.TogetherAnswer{Status: http.StatusOK, Body: []byte("{}")}
 		if code != "" {
-			part.Status = http.StatusServiceUnavailable
+			part.Status = wire.StatusOf(code)
 			part.Body, _ = json.Marshal(wire.ErrorBody{Error: &wire.Error{Kind: wire.KindOf(code), Code: code}})
 		}
 		parts.Answers, slowest = append(parts.Answers, part), max(slowest, took)
@@ -219,14 +219,14 @@ func TestAbandonedBatchIsCanceled(t *testing.T) {
 	})
 }
 
-func TestRenewalsAndSearchesAreNotBatched(t *testing.T) {
+func TestRenewalsAndDifferentSearchesAreNotBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := takes(time.Millisecond)
 		c := node.connect(t, WithBatching(true))
 		var wg sync.WaitGroup
-		for range 20 {
+		for i := range 20 {
 			wg.Go(func() { _, _ = c.RenewHolds(t.Context(), []string{"a"}) })
-			wg.Go(func() { _, _ = c.ClaimFound(t.Context(), wire.FindClaim{}) })
+			wg.Go(func() { _, _ = c.ClaimFound(t.Context(), wire.FindClaim{Question: wire.Question{Below: strconv.Itoa(i)}}) })
 			wg.Go(func() { _, _ = c.ClaimInTurn(t.Context(), wire.FindClaim{}, time.Minute, nil) })
 			wg.Go(func() { _, _ = c.RemoveProvider(WithDryRun(t.Context()), "a") })
 		}
@@ -234,6 +234,47 @@ func TestRenewalsAndSearchesAreNotBatched(t *testing.T) {
 		if paths, batches, _ := node.counts(); batches != 0 || len(strings.Fields(paths)) != 80 {
 			t.Errorf("%d batches, calls %s", batches, paths)
 		}
+	})
+}
+
+// Equal searches share batches until one is refused, and delay no other write.
+func TestEqualSearchesAreBatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var code wire.Code
+		node := &scriptedNode{serve: func(call wire.TogetherCall, _ time.Duration) (time.Duration, wire.Code) {
+			if call.Path == "/v1/claims" {
+				return time.Second, code
+			}
+			return time.Millisecond, ""
+		}}
+		c := node.connect(t, WithBatching(true))
+		var wg sync.WaitGroup
+		search := func() {
+			for i := range 20 {
+				wg.Go(func() { _, _ = c.ClaimFound(t.Context(), wire.FindClaim{Name: strconv.Itoa(i)}) })
+			}
+		}
+		for i, step := range []struct {
+			code    wire.Code
+			batched bool
+		}{{"", true}, {wire.CodeNothingFits, true}, {wire.CodeNothingFits, false}, {"", false}, {"", true}} {
+			code = step.code
+			_, before, _ := node.counts()
+			search()
+			wg.Wait()
+			if _, after, _ := node.counts(); after > before != step.batched {
+				t.Errorf("round %d: got %d batches, want batching = %v", i, after-before, step.batched)
+			}
+		}
+
+		search()
+		start, errs := time.Now(), startWrites(t.Context(), c, "a", 20)
+		for range 20 {
+			if err := <-errs; err != nil || time.Since(start) >= time.Second {
+				t.Errorf("a write beside searches of 1s returned %v after %v, want success before they end", err, time.Since(start))
+			}
+		}
+		wg.Wait()
 	})
 }
 

@@ -37,7 +37,7 @@ type limiter struct {
 // isLimited reports whether r needs a connection of its own, and can wait. Renewals, releases
 // and waiting claims are not limited, so they find the connections that the limit saves.
 func (c *Client) isLimited(r *request) bool {
-	batched := c.batching && r.batchable
+	batched := c.batching && r.batchable && r.search == ""
 	return r.canWait && r.stream == nil && !batched
 }
 
