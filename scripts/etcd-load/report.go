@@ -53,6 +53,18 @@ type line struct {
 	P50Ratio       float64      `json:"p50_ratio"`
 }
 
+// ratioRange returns the lowest and the highest ratio of the rates in one round.
+func (l line) ratioRange() (lowest, highest float64) {
+	var ratios []float64
+	for i := range min(len(l.Treenode.PerSecondRounds), len(l.Etcd.PerSecondRounds)) {
+		ratios = append(ratios, ratio(l.Treenode.PerSecondRounds[i], l.Etcd.PerSecondRounds[i]))
+	}
+	if len(ratios) == 0 {
+		return 0, 0
+	}
+	return slices.Min(ratios), slices.Max(ratios)
+}
+
 // report holds all results.
 type report struct {
 	Machine         json.RawMessage `json:"machine,omitempty"`
@@ -154,12 +166,13 @@ func (r report) latencyTable(out io.Writer) error {
 // table prints the Markdown table for docs/reference/figures.md.
 func (r report) table(out io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintln(&b, "| row | treenode/s | p50 ms | p99 ms | etcd/s | p50 ms | p99 ms | ratio |\n|---|---:|---:|---:|---:|---:|---:|---:|")
+	fmt.Fprintln(&b, "| row | treenode/s | p50 ms | p99 ms | etcd/s | p50 ms | p99 ms | ratio | range |\n|---|---:|---:|---:|---:|---:|---:|---:|---:|")
 	printer := message.NewPrinter(language.English) // adds thousands separators
 	errors := 0
 	for _, l := range r.Lines {
-		b.WriteString(printer.Sprintf("| %s | %.0f | %.2f | %.2f | %.0f | %.2f | %.2f | %.2fx |\n", l.Row, l.Treenode.PerSecond, l.Treenode.P50Millis,
-			l.Treenode.P99Millis, l.Etcd.PerSecond, l.Etcd.P50Millis, l.Etcd.P99Millis, l.PerSecondRatio))
+		lowest, highest := l.ratioRange()
+		b.WriteString(printer.Sprintf("| %s | %.0f | %.2f | %.2f | %.0f | %.2f | %.2f | %.2fx | %.2f to %.2f |\n", l.Row, l.Treenode.PerSecond, l.Treenode.P50Millis,
+			l.Treenode.P99Millis, l.Etcd.PerSecond, l.Etcd.P50Millis, l.Etcd.P99Millis, l.PerSecondRatio, lowest, highest))
 		errors += l.Treenode.Errors + l.Etcd.Errors
 	}
 	fmt.Fprintf(&b, "\n- etcd %s; medians of %d rounds of %v; fdatasync %.2f ms; errors: %d\n",

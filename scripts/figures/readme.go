@@ -13,11 +13,12 @@ type headline struct{ section, row, other string }
 
 // headlines are the README rows that compare treenode with another system.
 var headlines = map[string]headline{
-	"claims of a Go program, 256 goroutines":                     {"Beside etcd", "client-claims@256", "etcd"},
-	"reads of a Go program, 256 goroutines":                      {"Beside etcd", "client-reads@256", "etcd"},
-	"claims and releases in a pool of 65,536 ids, 64 goroutines": {"Beside PostgreSQL", "65,536 ids, 50% full, 64 callers", "PostgreSQL"},
-	"searches over 1,000 hosts, 10 clients":                      {"Beside Placement", "candidates-flat@10", "Placement"},
-	"claims of one Placement API client, with raft-wal":          {"Log stores", "claims@1", "raft-boltdb"},
+	"claims of a Go program, 256 goroutines":                 {"Beside etcd", "client-claims@256", "etcd"},
+	"reads of a Go program, 256 goroutines":                  {"Beside etcd", "client-reads@256", "etcd"},
+	"claims and releases of ids from a range, 64 goroutines": {"Beside PostgreSQL", "range, 64 callers", "PostgreSQL"},
+	"claims and releases of ids from a range, 1 goroutine":   {"Beside PostgreSQL", "range, 1 caller", "PostgreSQL"},
+	"searches over 1,000 hosts, 10 clients":                  {"Beside Placement", "candidates-flat@10", "Placement"},
+	"claims of one Placement API client, with raft-wal":      {"Log stores", "claims@1", "raft-boltdb"},
 }
 
 // The README's rows of times.

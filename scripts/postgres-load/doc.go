@@ -1,21 +1,22 @@
 // Command postgres-load measures how fast callers take an id from a pool and give it back, in treenode
 // and in PostgreSQL. scripts/side-by-side-postgres builds it, starts PostgreSQL, and runs it.
 //
-// treenode has three nodes with default settings, and a provider for each id below one parent. Its
-// callers are goroutines that share one Go client, and call ClaimFound and Release. PostgreSQL has a
+// treenode has three nodes with default settings, and keeps the pool in two ways. As a range, it is one
+// numbered inventory, which Claim names. As providers, each id is a child of one parent, and ClaimFound
+// searches for one. The callers are goroutines that share one Go client. PostgreSQL has a
 // primary and two standbys, a row for each id, and a partial index of the free rows. Its callers share
 // a pool of connections, and claim with one prepared UPDATE that uses FOR UPDATE SKIP LOCKED. Both
 // stores respond once a write is on two disks.
 //
 // Each pool is measured when it is 0%, 50%, 99% and 100% full, with 1 and with 64 callers. The same
-// random ids are taken in both stores. A rate counts pairs of a claim and its release. Each id that a
+// random ids are taken in all stores. A rate counts pairs of a claim and its release. Each id that a
 // store gives out is checked against all that are held. The last 1% is claimed by 64 callers who keep
 // their ids.
 //
 // In a full pool, the rate counts refusals. treenode explains each of them and PostgreSQL does not, so
-// the verdict leaves these rows out. It is the geometric mean of the other rows' ratios.
+// these cases are reported separately.
 //
-// Every row is printed when it has been measured. A shorter table follows, for scripts/figures.
+// Every case is printed when it has been measured. A table of geometric means follows, for scripts/figures.
 //
 // This is a separate module, so that treenode does not depend on pgx.
 //

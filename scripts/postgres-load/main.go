@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	rowTime       = 1500 * time.Millisecond
-	warmUpTime    = rowTime / 8
+	runs          = 3
+	runTime       = 600 * time.Millisecond
+	warmUpTime    = runTime / 3
 	warmUpCallers = 16
 	manyCallers   = 64
 	maxPoolSize   = 1 << 20
@@ -88,27 +89,26 @@ func measurePool(ctx context.Context, o options, db *postgres, size int, out io.
 		return nil, fmt.Errorf("treenode: %w", err)
 	}
 	defer func() { err = errors.Join(err, nodes.stop()) }()
-	ours, err := newPool(ctx, "treenode", nodes, size)
-	if err != nil {
-		return nil, err
+	var pools [numStores]*pool
+	for i, s := range [numStores]store{rangePool{nodes.client}, providerPool{nodes.client}, db} {
+		pools[i], err = newPool(ctx, storeNames[i], s, size)
+		if err != nil {
+			return nil, err
+		}
 	}
-	theirs, err := newPool(ctx, "PostgreSQL", db, size)
-	if err != nil {
-		return nil, err
-	}
-	theirs.missRetries = skipLockedRetries
+	pools[inPostgres].missRetries = skipLockedRetries
 
 	order := rand.New(rand.NewPCG(1, 1)).Perm(size) //nolint:gosec // every run takes the same ids
 	for _, percent := range []int{0, 50, 99, 100} {
-		ids := order[size-ours.free : size*percent/100]
-		for _, p := range []*pool{ours, theirs} {
+		ids := order[size-pools[0].free : size*percent/100]
+		for _, p := range pools {
 			if err := p.fill(ctx, ids); err != nil {
 				return nil, fmt.Errorf("%s: %w", p.name, err)
 			}
 		}
 		for _, callers := range []int{1, manyCallers} {
 			r := row{size: size, percent: percent, callers: callers}
-			if err := r.measure(ctx, nodes, ours, theirs); err != nil {
+			if err := r.measure(ctx, pools); err != nil {
 				return nil, err
 			}
 			fmt.Fprintln(out, r.progress())
@@ -118,24 +118,15 @@ func measurePool(ctx context.Context, o options, db *postgres, size int, out io.
 	return rows, nil
 }
 
-// measure sets the results of r.
-func (r *row) measure(ctx context.Context, nodes *treenode, ours, theirs *pool) error {
-	before, err := nodes.cpuTime()
-	if err != nil {
-		return err
-	}
-	r.treenode, err = ours.load(ctx, r.callers, rowTime)
-	if err != nil {
-		return fmt.Errorf("%s: %w", ours.name, err)
-	}
-	after, err := nodes.cpuTime()
-	if err != nil {
-		return err
-	}
-	r.nodesCPU = after - before
-	r.postgres, err = theirs.load(ctx, r.callers, rowTime)
-	if err != nil {
-		return fmt.Errorf("%s: %w", theirs.name, err)
+// measure sets the results of r. The stores take turns, because a machine's speed varies.
+func (r *row) measure(ctx context.Context, pools [numStores]*pool) (err error) {
+	for run := range runs {
+		for i, p := range pools {
+			r.results[i][run], err = p.load(ctx, r.callers, runTime)
+			if err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
+		}
 	}
 	return nil
 }

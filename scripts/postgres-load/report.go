@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -9,7 +8,17 @@ import (
 	"time"
 )
 
-// result is one store's part of a row.
+// The stores, in the order in which they take turns.
+const (
+	asRange = iota
+	asProviders
+	inPostgres
+	numStores
+)
+
+var storeNames = [numStores]string{"range", "providers", "PostgreSQL"}
+
+// result is one run of one store.
 type result struct {
 	done, failed int64
 	elapsed      time.Duration
@@ -17,70 +26,90 @@ type result struct {
 
 func (r result) rate() float64 { return float64(r.done) / r.elapsed.Seconds() }
 
-// row is one measurement of both stores.
+// row has all runs of all stores for one pool and number of callers.
 type row struct {
 	size, percent, callers int
-	treenode, postgres     result
-	nodesCPU               time.Duration // of all three nodes together
+	results                [numStores][runs]result
 }
 
-func (r row) ratio() float64 { return r.treenode.rate() / r.postgres.rate() }
+// rate returns the geometric mean of a store's runs.
+func (r row) rate(store int) float64 { return meanRate([]row{r}, store, 0, runs) }
 
-// cpuMillis returns the nodes' CPU time for each pair or refusal.
-func (r row) cpuMillis() float64 { return r.nodesCPU.Seconds() * 1000 / float64(r.treenode.done) }
-
-func (r row) name() string {
-	callers := "1 caller"
-	if r.callers != 1 {
-		callers = fmt.Sprint(r.callers, " callers")
+func (r row) failed() (n int64) {
+	for _, results := range r.results {
+		for _, result := range results {
+			n += result.failed
+		}
 	}
-	return fmt.Sprintf("%d ids, %d%% full, %s", r.size, r.percent, callers)
+	return n
 }
 
-const progressHeader = "   ids  full callers  treenode/s  PostgreSQL/s    ratio  nodes' CPU ms  failed calls"
+// meanRate returns the geometric mean of a store's rates in the runs from first to before end.
+func meanRate(rows []row, store, first, end int) float64 {
+	var sumOfLogs float64
+	for _, r := range rows {
+		for _, result := range r.results[store][first:end] {
+			sumOfLogs += math.Log(result.rate())
+		}
+	}
+	return math.Exp(sumOfLogs / float64(len(rows)*(end-first)))
+}
+
+const progressHeader = "   ids  full callers    range/s  providers/s  PostgreSQL/s  failed calls"
 
 // progress formats r as a line below progressHeader.
 func (r row) progress() string {
-	return fmt.Sprintf("%6d %4d%% %7d %11.0f %13.0f %8.4f %14.2f  %d and %d",
-		r.size, r.percent, r.callers, r.treenode.rate(), r.postgres.rate(), r.ratio(), r.cpuMillis(), r.treenode.failed, r.postgres.failed)
+	return fmt.Sprintf("%6d %4d%% %7d %10.0f %12.0f %13.0f %13d",
+		r.size, r.percent, r.callers, r.rate(asRange), r.rate(asProviders), r.rate(inPostgres), r.failed())
 }
 
-// printSummary prints a Markdown table of the largest pool and of the smallest when half full, and then the
-// verdict on all rows. scripts/figures expects the rates in the second and fifth columns.
+// printSummary prints a Markdown table in which each line sums up the rows of one kind. scripts/figures expects
+// the rates in the second and fifth columns.
 func printSummary(out io.Writer, rows []row, postgresVersion string) {
-	bySize := func(a, b row) int { return cmp.Compare(a.size, b.size) }
-	smallest := slices.MinFunc(rows, bySize).size
-	largest := slices.MaxFunc(rows, bySize).size
 	fmt.Fprintln(out)
-	fmt.Fprintln(out, "| row | treenode/s | nodes' CPU ms | errors | PostgreSQL/s | errors | ratio |")
-	fmt.Fprintln(out, "|---|---:|---:|---:|---:|---:|---:|")
-	for _, r := range rows {
-		if r.size == largest || (r.size == smallest && r.percent == 50) {
-			fmt.Fprintf(out, "| %s | %.0f | %.2f | %d | %.0f | %d | %.2fx |\n",
-				r.name(), r.treenode.rate(), r.cpuMillis(), r.treenode.failed, r.postgres.rate(), r.postgres.failed, r.ratio())
+	fmt.Fprintln(out, "| row | treenode/s | ratio | range of the runs | PostgreSQL/s | cases won | worst case |")
+	fmt.Fprintln(out, "|---|---:|---:|---:|---:|---:|---|")
+	for _, full := range []bool{false, true} {
+		for _, callers := range []int{manyCallers, 1} {
+			cases := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.callers != callers || (r.percent == 100) != full })
+			for _, store := range []int{asRange, asProviders} {
+				if len(cases) > 0 {
+					fmt.Fprintln(out, summaryLine(cases, store))
+				}
+			}
 		}
 	}
-	fmt.Fprintf(out, "\n- PostgreSQL %s; one run of %v for each row\n", postgresVersion, rowTime)
-	fmt.Fprintln(out, verdict(rows))
+	var failed int64
+	for _, r := range rows {
+		failed += r.failed()
+	}
+	fmt.Fprintf(out, "\n- PostgreSQL %s; %d runs of %v for each case; errors: %d; no id was given twice\n", postgresVersion, runs, runTime, failed)
 }
 
-// verdict compares the stores in the pools that are not full. There must be such a row.
-func verdict(rows []row) string {
-	rated := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.percent == 100 })
-	var sumOfLogs float64
-	var ahead int
-	for _, r := range rated {
-		sumOfLogs += math.Log(r.ratio())
-		if r.ratio() >= 1 {
-			ahead++
+// summaryLine compares a store with PostgreSQL in cases of one kind.
+func summaryLine(cases []row, store int) string {
+	name := fmt.Sprintf("%s, %d callers", storeNames[store], cases[0].callers)
+	if cases[0].callers == 1 {
+		name = storeNames[store] + ", 1 caller"
+	}
+	if cases[0].percent == 100 {
+		name += ", refusals"
+	}
+	var ratios []float64
+	for run := range runs {
+		ratios = append(ratios, meanRate(cases, store, run, run+1)/meanRate(cases, inPostgres, run, run+1))
+	}
+	ratio := func(r row) float64 { return r.rate(store) / r.rate(inPostgres) }
+	won, worst := 0, cases[0]
+	for _, r := range cases {
+		if ratio(r) >= 1 {
+			won++
+		}
+		if ratio(r) < ratio(worst) {
+			worst = r
 		}
 	}
-	mean := math.Exp(sumOfLogs / float64(len(rated)))
-	outcome := "faster"
-	if mean < 1 {
-		outcome = "slower"
-	}
-	worst := slices.MinFunc(rated, func(a, b row) int { return cmp.Compare(a.ratio(), b.ratio()) })
-	return fmt.Sprintf("%s: treenode claims and releases at %.2f times PostgreSQL's rate (geometric mean), is ahead in %d of %d rows, "+
-		"and at worst %.3f (%s); no id was given twice", outcome, mean, ahead, len(rated), worst.ratio(), worst.name())
+	ours, theirs := meanRate(cases, store, 0, runs), meanRate(cases, inPostgres, 0, runs)
+	return fmt.Sprintf("| %s | %.0f | %.2fx | %.2f to %.2f | %.0f | %d of %d | %.2fx (%d ids, %d%% full) |",
+		name, ours, ours/theirs, slices.Min(ratios), slices.Max(ratios), theirs, won, len(cases), ratio(worst), worst.size, worst.percent)
 }

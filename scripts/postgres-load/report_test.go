@@ -6,50 +6,35 @@ import (
 	"time"
 )
 
-// rowOf returns a row with the given rates. The durations differ, so that a ratio of counts would be wrong.
-func rowOf(size, percent, callers int, treenodeRate, postgresRate int64) row {
-	return row{
-		size: size, percent: percent, callers: callers,
-		treenode: result{done: 2 * treenodeRate, elapsed: 2 * time.Second},
-		postgres: result{done: postgresRate, elapsed: time.Second},
-		nodesCPU: time.Second,
+// rowOf returns a row in which PostgreSQL has a rate of 1000. The durations differ, so that a ratio of counts would be wrong.
+func rowOf(size, percent, callers int, rangeRates [runs]int64, providersRate int64) row {
+	r := row{size: size, percent: percent, callers: callers}
+	for run, rate := range rangeRates {
+		r.results[asRange][run] = result{done: 2 * rate, elapsed: 2 * time.Second}
+		r.results[asProviders][run] = result{done: providersRate, failed: 1, elapsed: time.Second}
+		r.results[inPostgres][run] = result{done: 1000, elapsed: time.Second}
 	}
+	return r
 }
 
-func TestVerdict(t *testing.T) {
-	for name, c := range map[string]struct {
-		rows []row
-		want string
-	}{
-		"a full pool does not count": {
-			[]row{rowOf(400, 0, 1, 500, 1000), rowOf(400, 0, 64, 8000, 1000), rowOf(400, 100, 1, 1, 1000)},
-			"faster: treenode claims and releases at 2.00 times PostgreSQL's rate (geometric mean), is ahead in 1 of 2 rows, " +
-				"and at worst 0.500 (400 ids, 0% full, 1 caller); no id was given twice",
-		},
-		"the arithmetic mean would be above 1": {
-			[]row{rowOf(400, 0, 1, 2000, 1000), rowOf(4000, 99, 64, 125, 1000)},
-			"slower: treenode claims and releases at 0.50 times PostgreSQL's rate (geometric mean), is ahead in 1 of 2 rows, " +
-				"and at worst 0.125 (4000 ids, 99% full, 64 callers); no id was given twice",
-		},
-	} {
-		if got := verdict(c.rows); got != c.want {
-			t.Errorf("%s: got\n%s\nwant\n%s", name, got, c.want)
-		}
+func TestSummary(t *testing.T) {
+	rows := []row{
+		rowOf(400, 0, 64, [runs]int64{2000, 8000, 32000}, 2500),
+		rowOf(4000, 99, 64, [runs]int64{500, 500, 500}, 100),
+		rowOf(400, 100, 1, [runs]int64{100, 100, 100}, 50),
 	}
-}
-
-func TestSummaryShowsSomeRowsAndJudgesAll(t *testing.T) {
-	rows := []row{rowOf(400, 0, 1, 100, 1000), rowOf(400, 50, 1, 500, 1000), rowOf(4000, 50, 1, 100, 1000), rowOf(65536, 100, 64, 2000, 1000)}
 	var out strings.Builder
 	printSummary(&out, rows, "15.1")
 	want := `
-| row | treenode/s | nodes' CPU ms | errors | PostgreSQL/s | errors | ratio |
-|---|---:|---:|---:|---:|---:|---:|
-| 400 ids, 50% full, 1 caller | 500 | 1.00 | 0 | 1000 | 0 | 0.50x |
-| 65536 ids, 100% full, 64 callers | 2000 | 0.25 | 0 | 1000 | 0 | 2.00x |
+| row | treenode/s | ratio | range of the runs | PostgreSQL/s | cases won | worst case |
+|---|---:|---:|---:|---:|---:|---|
+| range, 64 callers | 2000 | 2.00x | 1.00 to 4.00 | 1000 | 1 of 2 | 0.50x (4000 ids, 99% full) |
+| providers, 64 callers | 500 | 0.50x | 0.50 to 0.50 | 1000 | 1 of 2 | 0.10x (4000 ids, 99% full) |
+| range, 1 caller, refusals | 100 | 0.10x | 0.10 to 0.10 | 1000 | 0 of 1 | 0.10x (400 ids, 100% full) |
+| providers, 1 caller, refusals | 50 | 0.05x | 0.05 to 0.05 | 1000 | 0 of 1 | 0.05x (400 ids, 100% full) |
 
-- PostgreSQL 15.1; one run of 1.5s for each row
-` + verdict(rows) + "\n"
+- PostgreSQL 15.1; 3 runs of 600ms for each case; errors: 9; no id was given twice
+`
 	if got := out.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -7,24 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-	"golang.org/x/sys/unix"
-
 	"github.com/treenode/treenode/client"
-)
-
-const (
-	idClass    = "CUSTOM_ID"
-	idPrefix   = "id-"
-	parentName = "pool"
-	// A large pool does not fit into one transaction.
-	providersPerCall = 2000
-	claimsPerCall    = 1000
 )
 
 // The ports can be fixed, because the script provides a network namespace.
@@ -33,9 +19,7 @@ var (
 	peerAddresses = []string{"127.0.0.1:18710", "127.0.0.1:18711", "127.0.0.1:18712"}
 )
 
-var oneID = map[string]int64{idClass: 1}
-
-// treenode is a store of three nodes, with a provider for each id.
+// treenode is a cluster of three nodes.
 type treenode struct {
 	client *client.Client
 	nodes  []*exec.Cmd
@@ -78,78 +62,4 @@ func (t *treenode) stop() error {
 		node.Wait()         //nolint:errcheck // it was killed
 	}
 	return os.RemoveAll(t.dir)
-}
-
-// cpuTime returns the CPU time that all nodes have used so far.
-func (t *treenode) cpuTime() (time.Duration, error) {
-	var total time.Duration
-	for _, node := range t.nodes {
-		// This is what clock_getcpuclockid returns on Linux. The times in /proc are too coarse.
-		clock := int32(^node.Process.Pid<<3 | 2) //nolint:gosec // a process ID has at most 22 bits
-		var used unix.Timespec
-		if err := unix.ClockGettime(clock, &used); err != nil {
-			return 0, fmt.Errorf("read a node's CPU time: %w", err)
-		}
-		total += time.Duration(used.Nano())
-	}
-	return total, nil
-}
-
-func providerName(id int) string { return idPrefix + strconv.Itoa(id) }
-
-func (t *treenode) create(ctx context.Context, size int) error {
-	if _, err := t.client.CreateResourceClass(ctx, idClass); err != nil {
-		return err
-	}
-	if _, err := t.client.CreateProvider(ctx, client.CreateProvider{Name: parentName}); err != nil {
-		return err
-	}
-	inventories := map[string]client.Inventory{idClass: {Total: 1}}
-	providers := make([]client.PopulateProvider, size)
-	for id := range providers {
-		providers[id] = client.PopulateProvider{Name: providerName(id), Parent: parentName, Inventories: inventories}
-	}
-	for part := range slices.Chunk(providers, providersPerCall) {
-		if _, err := t.client.Populate(ctx, part...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (t *treenode) occupy(ctx context.Context, ids []int) error {
-	for part := range slices.Chunk(ids, claimsPerCall) {
-		var claims []client.ConsumerClaim
-		for _, id := range part {
-			allocation := client.Allocation{Provider: providerName(id), Resources: oneID}
-			claims = append(claims, client.ConsumerClaim{UUID: uuid.NewString(), Allocations: []client.Allocation{allocation}})
-		}
-		if _, err := t.client.Claim(ctx, claims...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (t *treenode) claim(ctx context.Context) (lease, error) {
-	query := client.Question{Below: parentName, Groups: []client.Group{{Resources: oneID}}}
-	resp, err := t.client.ClaimFound(ctx, client.FindClaim{Question: query})
-	if errors.Is(err, client.ErrNothingFits) {
-		return lease{}, errFull
-	}
-	if err != nil {
-		return lease{}, err
-	}
-	chosen := resp.Chosen[0]
-	name := chosen.Allocations[0].Name
-	id, err := strconv.Atoi(strings.TrimPrefix(name, idPrefix))
-	if err != nil {
-		return lease{}, fmt.Errorf("%w: provider %q is not an id", errWrong, name)
-	}
-	return lease{id: id, owner: chosen.Consumer}, nil
-}
-
-func (t *treenode) release(ctx context.Context, l lease) error {
-	_, err := t.client.Release(ctx, l.owner)
-	return err
 }
