@@ -151,6 +151,15 @@ func TestBlockedLeaderHandsOver(t *testing.T) {
 func TestBlockedLeaderNamesTheOldMember(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := startEarlier(t, fsm.LevelOldest-1, func(c *cluster.Config) { c.NonVoter = c.NodeID == "n3" })
+		// A founder has a vote until the leader demotes it, and could win the next election.
+		await(t, "all nodes know that n3 has no vote", func(context.Context) error {
+			for _, n := range nodes {
+				if got := n.Stats().NonVoters; got != 1 {
+					return fmt.Errorf("%s counts %d non-voters", n.config.NodeID, got)
+				}
+			}
+			return nil
+		})
 		voters := nodes[:2]
 		stopAll(t, voters)
 		openUpgraded(voters...)
