@@ -2,7 +2,6 @@ package input
 
 import (
 	"bytes"
-	"slices"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -18,19 +17,30 @@ const replacement = string(utf8.RuneError)
 // the start of any line. The file name is used in errors.
 func Text(name string, content []byte) ([]byte, error) {
 	text, number := decode(content), 0
-	// decode turns half a character at the end of UTF-16 into a replacement character.
-	endsIn := func(s string) bool { return bytes.HasSuffix(content, []byte(s)) }
-	truncated := bytes.HasSuffix(text, []byte(replacement)) && !slices.ContainsFunc([]string{replacement, "\xfd\xff", "\xff\xfd"}, endsIn)
+	isDamaged := isDamagedUTF16(content)
 	for line := range bytes.Lines(text) {
 		number++
 		if bytes.IndexByte(line, 0) >= 0 {
 			return nil, errorAt(name, number, "the file is not text in UTF-8, since it has a zero byte: if it is compressed, a workbook or in another encoding, convert it")
 		}
-		if !utf8.Valid(line) || (truncated && bytes.HasSuffix(line, []byte(replacement))) {
+		if !utf8.Valid(line) || (isDamaged && bytes.Contains(line, []byte(replacement))) {
 			return nil, errorAt(name, number, "the file is not text in UTF-8: if it is compressed, a workbook or in another encoding, convert it")
 		}
 	}
 	return text, nil
+}
+
+// isDamagedUTF16 reports whether content is UTF-16 with half a character, which decode turns into a replacement character.
+func isDamagedUTF16(content []byte) bool {
+	order := unicode.LittleEndian
+	if bytes.HasPrefix(content, []byte("\xfe\xff")) {
+		order = unicode.BigEndian
+	} else if !bytes.HasPrefix(content, []byte("\xff\xfe")) {
+		return false
+	}
+	codec := unicode.UTF16(order, unicode.IgnoreBOM)
+	again, _, err := transform.Bytes(transform.Chain(codec.NewDecoder(), codec.NewEncoder()), content)
+	return err != nil || !bytes.Equal(again, content)
 }
 
 // decode normalises content like Text, but allows invalid UTF-8.
