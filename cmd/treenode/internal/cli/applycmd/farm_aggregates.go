@@ -91,6 +91,21 @@ func (f *Farm) restoresLookalikes() bool {
 		slices.ContainsFunc(f.aggregateRenames, func(o wire.Op) bool { return hasTwin(o.NameAggregate.Name) })
 }
 
+// storedAggregateKeys returns the names of the cluster's aggregates after the file's renames, by confusable.AggregateKey.
+// Among names that look the same, it prefers a pinned one. f.aggregateNames must be loaded.
+func (f *Farm) storedAggregateKeys() map[string]string {
+	names, keys := maps.Clone(f.aggregateNames), map[string]string{}
+	for _, o := range f.aggregateRenames {
+		names[o.NameAggregate.Aggregate] = o.NameAggregate.Name
+	}
+	for _, name := range slices.Sorted(maps.Values(names)) {
+		if key := confusable.AggregateKey(name); f.pinned[keys[key]] == "" {
+			keys[key] = name
+		}
+	}
+	return keys
+}
+
 // withNameCheck has the cluster refuse look-alike names, unless the file restores some.
 func (f *Farm) withNameCheck(ctx context.Context) context.Context {
 	if f.restoresLookalikes() {

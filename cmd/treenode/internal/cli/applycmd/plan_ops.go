@@ -139,6 +139,7 @@ func (p *plan) newNames(yield func(id, name string) bool) {
 
 // checkLookalikes rejects two new names that look the same. The cluster does so too, but in a dry
 // run it sees only the names of one step, and it is not asked to if the file restores such a pair.
+// New names of aggregates are then also compared with the stored ones.
 func (p *plan) checkLookalikes() error {
 	check := func(seen map[string]string, id, name, key string) error {
 		if other := seen[key]; other != "" && other != name {
@@ -149,6 +150,9 @@ func (p *plan) checkLookalikes() error {
 		return nil
 	}
 	providers, aggregates := map[string]string{}, map[string]string{}
+	if p.farm.restoresLookalikes() {
+		aggregates = p.farm.storedAggregateKeys()
+	}
 	for _, name := range p.farm.newAggregates {
 		key := confusable.AggregateKey(name)
 		if p.farm.pinned[name] != "" && p.farm.pinned[aggregates[key]] != "" {
