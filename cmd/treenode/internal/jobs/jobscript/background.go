@@ -50,6 +50,10 @@ func (w *work) runsAt(at place) bool {
 	return w != nil && w.inBackground && strings.HasPrefix(at.branch, w.at.branch)
 }
 
+// hasTimeLimit reports whether the script has slept so long after it started the work, which may be nil, that a kill is the
+// work's intended end. Pauses between the starts of several programs are no limit.
+func (w *work) hasTimeLimit() bool { return w != nil && !w.followsPause && w.slept > maxBriefPause }
+
 // replacesInput reports whether a redirection takes standard input away from the user.
 func (s *shell) replacesInput(r *syntax.Redirect) bool {
 	isInput := strings.HasPrefix(r.Op.String(), "<") && (r.N == nil || r.N.Value == "0")
@@ -80,10 +84,13 @@ func isFollowOption(arg string) bool {
 
 // noteWork follows a command that is no function. last is the word of its last argument.
 func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
-	switch name := filepath.Base(args[0]); {
+	name := filepath.Base(args[0])
+	isKill := isListed("kill killall pkill", name) && !slices.Contains(args, "-0")
+	s.hasKilled = s.hasKilled || isKill
+	switch {
 	case name == "sleep":
 		s.noteSleep(at, args[len(args)-1])
-	case name == "kill" && !slices.Contains(args, "-0"):
+	case name == "kill" && isKill:
 		s.noteKill(at, args, mentions(last, "!"))
 	case name == "read" && s.job.HasInput && !at.hasOtherInput: // the user decides when the job ends
 		s.noteForeground(at)

@@ -24,4 +24,5 @@
 // Its job fails if the script ends within 10 seconds, apart from those sleeps, while its programs still run, or within an
 // hour if the script sleeps between starting them.
 // A kill counts as the intended end of that work, except that "kill $!" ends only the last of several programs.
+// A kill in a trap on EXIT counts only after a single start and a sleep of over 10 seconds.
 package jobscript

@@ -34,6 +34,8 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"train & timeout 30 tail -f log", "train & sed -n 1,5p log", "train & sleep 20; echo x", "train & sleep 2m; nvidia-smi",
 			`train & echo "$(wc -l <log)"`, "train & nvidia-smi -l 1 >gpu.log &", "train & sleep 20", "train & sleep 5m",
 			"train & monitor & kill $!", "train & nvidia-smi -l 1 >log & sleep 5; kill -9 $!", "train & a & kill $!; b & kill $!",
+			"trap 'kill $!' EXIT; train &", "trap 'kill $!' EXIT; train & sleep 5", "trap 'kill $!' TERM; train & sleep 60", "trap 'rm x' EXIT; train & sleep 60",
+			"trap 'kill 0' EXIT; for i in 1 2; do train $i & sleep 30; done",
 		},
 		"": {
 			"train & wait", "monitor & train", "monitor & exec train", "monitor & x=$(train)", "monitor & $TRAIN", `monitor & eval "$x"`, "monitor & . ./missing",
@@ -43,6 +45,8 @@ func TestScriptThatDoesNotWait(t *testing.T) {
 			"while sleep 1; do date; done >log & sleep 12; tail log", "server & sleep 8h; echo x", "server & sleep 30; echo x; kill $!",
 			"server & grep ready log; kill $!", "case a in a) monitor & train;; b) train & ;; esac",
 			"nvidia-smi -l 1 & sleep 12", "server & sleep 301", "server & p=$!; sleep 60; kill $p", "server & sleep 60; pkill server",
+			"trap 'kill $(jobs -p)' EXIT; server & sleep 60", "stop() { pkill -P $$; }; trap stop INT EXIT; server & sleep 2m",
+			"stop() { kill $p; }; server & p=$!; sleep 60; stop", "server & sleep 60; kill %1",
 			"a & sleep 1; b & sleep 8h", "server & sleep $time", "server & sleep 30; kill $!", "train & for i in 1 2; do [ -e end ] || sleep 9; done",
 			"a & p=$!; b & kill $p $!", "a & p=$!; b & kill $p; kill $!", "a & p=$!; b & kill $!; kill $p", "a & kill $!; b & kill $!", "a & b & kill %1 $!",
 			"train & monitor & kill $!; wait", "stop() { kill $!; }; server & stop", "server & sleep 2; client & sleep 30; kill $!", "if [ -e x ]; then a & else b & fi; kill $!",
