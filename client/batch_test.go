@@ -226,7 +226,9 @@ func TestRenewalsAndDifferentSearchesAreNotBatched(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 20 {
 			wg.Go(func() { _, _ = c.RenewHolds(t.Context(), []string{"a"}) })
-			wg.Go(func() { _, _ = c.ClaimFound(t.Context(), wire.FindClaim{Question: wire.Question{Below: strconv.Itoa(i)}}) })
+			wg.Go(func() {
+				_, _ = c.ClaimFound(t.Context(), wire.FindClaim{Question: wire.Question{Below: strconv.Itoa(i)}})
+			})
 			wg.Go(func() { _, _ = c.ClaimInTurn(t.Context(), wire.FindClaim{}, time.Minute, nil) })
 			wg.Go(func() { _, _ = c.RemoveProvider(WithDryRun(t.Context()), "a") })
 		}
