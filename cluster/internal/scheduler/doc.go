@@ -57,6 +57,8 @@
 // latest round, or a cache. cache.go lists the caches and what each depends on. They do not change what a
 // round decides, unless the caller's [Pacer] postpones the work of refreshing one.
 //
+// A caller that postpones a round can still serve the claims for classes that no other entry waits for (uncontested.go).
+//
 // # Estimates
 //
 //   - Each GPU that a user gets in a round adds ten minutes to their score for the rest of that round, so that users

@@ -1,0 +1,116 @@
+package waitqueue
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/holdrule"
+)
+
+const roundPause = 3 * time.Second
+
+// throttledLine returns a rig with a lock and eight CPUs, in which a claim waits for all GPUs, and the next round is
+// roundPause away.
+func throttledLine(t *testing.T) (_ *rig, holder, ann *visitor) {
+	r := newRigWithLock(t)
+	cpus := tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}
+	r.apply(tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: cpus}}})
+	holder, ann = &visitor{rig: r, user: "holder", gpus: 3}, &visitor{rig: r, user: "ann", gpus: 4}
+	holder.want(true, "on an idle machine")
+	ann.want(false, "behind the holder")
+	r.postponeRound()
+	return r, holder, ann
+}
+
+func (r *rig) postponeRound() {
+	r.onQueue(func(q *Queue) { q.rounds.throttle.next = time.Now().Add(roundPause) })
+}
+
+func timed(f func()) time.Duration {
+	start := time.Now()
+	f()
+	return time.Since(start)
+}
+
+func TestClaimOfAnotherClassNeedsNoRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		for _, v := range []*visitor{{rig: r, user: "service", lock: tree.UUID{3}}, {rig: r, user: "build", cpus: 6}} {
+			if took := timed(func() { v.want(true, "while a claim waits for GPUs") }); took != 0 {
+				t.Errorf("%s: got its claim after %v, want it at once", v.user, took)
+			}
+		}
+		// The round must still come, because only it explains a wait.
+		bob := &visitor{rig: r, user: "bob", gpus: 1}
+		if took := timed(func() { bob.want(false, "behind a reservation") }); took != roundPause {
+			t.Errorf("got the response for a reserved GPU after %v, want it after the next round, in %v", took, roundPause)
+		}
+	})
+}
+
+func TestClaimWithoutARoundPassesNoEarlierOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		holder, large, small := &visitor{rig: r, user: "holder", cpus: 6}, &visitor{rig: r, user: "large", cpus: 8}, &visitor{rig: r, user: "small", cpus: 1}
+		holder.want(true, "while all CPUs are free")
+		large.want(false, "behind the holder")
+		r.postponeRound()
+		small.want(false, "while the free CPUs are reserved")
+		holder.release()
+		r.postponeRound()
+		small.want(false, "while the earlier client is between two polls")
+		r.postponeRound()
+		if took := timed(func() { large.want(true, "after the release") }); took != 0 {
+			t.Errorf("got the released CPUs after %v, want them at once", took)
+		}
+	})
+}
+
+func TestListingOfReservationsAfterAFailedChoice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		holder, next := &visitor{rig: r, user: "holder", cpus: 8}, &visitor{rig: r, user: "next", cpus: 8}
+		holder.want(true, "while all CPUs are free")
+		next.want(false, "behind the holder")
+		holder.release()
+		time.Sleep(sweepInterval) // a round holds the CPUs back
+		synctest.Wait()
+		r.postponeRound()
+		r.apply(tree.CordonProvider{Provider: tree.ByName("host")})
+		go next.want(false, "on a cordoned machine")
+		synctest.Wait()
+		reserved, err := r.queue.Reserved(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, got := range reserved {
+			if got.Class == "VCPU" {
+				t.Errorf("got the reservation %+v, want no CPUs reserved", got)
+			}
+		}
+		time.Sleep(2 * roundPause)
+	})
+}
+
+func TestTransactionOfAnotherClassNeedsNoRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		for _, c := range []struct {
+			allocation tree.AllocationOf
+			admitted   bool
+			after      time.Duration
+		}{
+			{tree.AllocationOf{Provider: tree.ByName("lock"), Class: holdrule.LockClass, Amount: 1}, true, 0},
+			{tree.AllocationOf{Provider: tree.ByName("gpu3"), Class: "PGPU", Amount: 1}, false, roundPause},
+		} {
+			claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{9}, Allocations: []tree.AllocationOf{c.allocation}}}}
+			start := time.Now()
+			rejected, err := r.queue.Admit(t.Context(), tree.Txn{Ops: []tree.Op{claim}}, false)
+			if took := time.Since(start); err != nil || (rejected == nil) != c.admitted || took != c.after {
+				t.Errorf("%s: got %v, %v after %v; want it admitted: %t, after %v", c.allocation.Class, rejected, err, took, c.admitted, c.after)
+			}
+		}
+	})
+}
