@@ -16,7 +16,7 @@ func (s *Scheduler) Contests(txn tree.Txn) bool {
 }
 
 // ServeUncontested accepts those entries without GPUs that fit, and whose classes no round could keep for another entry.
-// A round would accept them too. It rejects no entry, and changes no plan or explanation, so a round must still follow.
+// A round would accept them too. It rejects no entry, and makes no plan or explanation, so a round must still follow.
 func (s *Scheduler) ServeUncontested(in Input, h Handler) {
 	contested := map[string]bool{}
 	contest := func(c *Claim) {
@@ -47,6 +47,7 @@ func (s *Scheduler) ServeUncontested(in Input, h Handler) {
 			// The next round meets a rejection or an error again, and reports it.
 			if next, rejected, err := h.Choose(e, Scope{State: r.open, MaxSteps: quickSteps}); rejected == nil && err == nil {
 				r.open = next
+				e.group.shape.planned = planCache{} // the next entry must not stay on the machine that e gets
 				h.Accept(e)
 				return entries[1:]
 			}

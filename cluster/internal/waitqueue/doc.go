@@ -57,7 +57,8 @@
 //   - If a client's clock is ahead, the id of its first request may seem to be from the next leader's term. That leader
 //     executes a copy of the request that arrives after the time in the id, so the wait can make a second claim.
 //   - On a farm of over 10,000 providers, a round for claims that may use any machine takes over 100 ms, and the throttle spaces
-//     such rounds by up to a second. A claim waits for the next one if another claim waits for the same class, even in another pool.
+//     such rounds by up to a second. A refusal waits for the next one, and so does a claim if another claim waits for the same class,
+//     even in another pool.
 //   - The queue does not wait for a released job that ran with --claim, so the next job may have to refuse its GPU.
 //   - While an agent reports a job without a claim, any request that names the job's process or login can claim its
 //     resources ahead of the queue. The job's locks still protect them.

@@ -84,6 +84,7 @@ type visitor struct {
 	without  []string    // forbidden traits
 	within   []tree.UUID // the claims of the jobs in which the visitor runs
 	lasts    time.Duration
+	timeout  time.Duration // of a poll; 0 means a millisecond
 	ticket   string
 	consumer tree.UUID
 	last     Waiting
@@ -122,7 +123,7 @@ func (v *visitor) poll() bool {
 			Request:   candidates.Request{Rules: candidates.OneMachine, Below: v.lock, Groups: []candidates.Group{{Resources: []candidates.Resource{wanted}, Forbidden: v.without}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "lab", User: v.user}}, Lease: 30, For: v.lasts.Microseconds(),
 		}
-		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice, v.within...), Ticket: ticket, Timeout: time.Millisecond, Choose: v.chooser(choice)})
+		_, waiting, err := v.queue.Wait(v.t.Context(), Request{ID: id, User: v.caller, Claim: scheduler.NewClaim(choice, v.within...), Ticket: ticket, Timeout: max(v.timeout, time.Millisecond), Choose: v.chooser(choice)})
 		if err != nil {
 			v.t.Fatal(err)
 		}

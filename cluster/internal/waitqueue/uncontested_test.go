@@ -68,6 +68,34 @@ func TestClaimWithoutARoundPassesNoEarlierOne(t *testing.T) {
 	})
 }
 
+func TestReleaseBetweenTwoPollsNeedsNoRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		holder, next := &visitor{rig: r, user: "holder", cpus: 8}, &visitor{rig: r, user: "next", cpus: 8, timeout: time.Second}
+		holder.want(true, "while all CPUs are free")
+		next.want(false, "behind the holder")
+		r.postponeRound()
+		holder.release()
+		const pause = 10 * time.Millisecond
+		r.onQueue(func(q *Queue) { q.rounds.dirty = true }) // as watch does
+		r.onQueue(func(q *Queue) { q.rounds.interimThrottle.next = time.Now().Add(pause) })
+		if took := timed(func() { next.want(true, "after the release") }); took != pause {
+			t.Errorf("got the released CPUs after %v, want them once the throttle allows it, after %v", took, pause)
+		}
+	})
+}
+
+func TestNewLeaderHoldsBackClaimsWithoutARound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		r.elect()
+		v := &visitor{rig: r, user: "build", cpus: 1, leaves: true}
+		v.want(false, "at the first request")
+		r.postponeRound()
+		v.want(false, "while earlier claims may be missing")
+	})
+}
+
 func TestListingOfReservationsAfterAFailedChoice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := throttledLine(t)
@@ -111,6 +139,21 @@ func TestTransactionOfAnotherClassNeedsNoRound(t *testing.T) {
 			if took := time.Since(start); err != nil || (rejected == nil) != c.admitted || took != c.after {
 				t.Errorf("%s: got %v, %v after %v; want it admitted: %t, after %v", c.allocation.Class, rejected, err, took, c.admitted, c.after)
 			}
+		}
+	})
+}
+
+func TestRefusedClaimIsKeptWhileOnlyLocksAreAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRigWithLock(t)
+		holder, next := &visitor{rig: r, user: "service", lock: tree.UUID{3}}, &visitor{rig: r, user: "service", lock: tree.UUID{3}}
+		holder.want(true, "while the lock is free")
+		next.want(false, "while the lock is held")
+		ann := &visitor{rig: r, user: "ann", gpus: 4}
+		ann.want(true, "on an idle machine")
+		ann.refuse()
+		if r.admits(tree.UUID{9}, gpuUUID(3)) {
+			t.Error("got a GPU of a claim whose holder returns to the queue, want a rejection")
 		}
 	})
 }
