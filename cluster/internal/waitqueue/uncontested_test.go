@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,6 +79,7 @@ func TestReleaseBetweenTwoPollsNeedsNoRound(t *testing.T) {
 		holder.release()
 		const pause = 10 * time.Millisecond
 		r.onQueue(func(q *Queue) { q.rounds.dirty = true }) // as watch does
+		synctest.Wait()
 		r.onQueue(func(q *Queue) { q.rounds.interimThrottle.next = time.Now().Add(pause) })
 		if took := timed(func() { next.want(true, "after the release") }); took != pause {
 			t.Errorf("got the released CPUs after %v, want them once the throttle allows it, after %v", took, pause)
@@ -107,18 +109,12 @@ func TestListingOfReservationsAfterAFailedChoice(t *testing.T) {
 		synctest.Wait()
 		r.postponeRound()
 		r.apply(tree.CordonProvider{Provider: tree.ByName("host")})
-		go next.want(false, "on a cordoned machine")
+		r.onQueue(func(q *Queue) { q.rounds.dirty = true }) // as watch does
 		synctest.Wait()
 		reserved, err := r.queue.Reserved(t.Context())
-		if err != nil {
-			t.Fatal(err)
+		if err != nil || slices.ContainsFunc(reserved, func(got Reserved) bool { return got.Class == "VCPU" }) {
+			t.Errorf("got %+v and the error %v, want no CPUs reserved on a cordoned machine", reserved, err)
 		}
-		for _, got := range reserved {
-			if got.Class == "VCPU" {
-				t.Errorf("got the reservation %+v, want no CPUs reserved", got)
-			}
-		}
-		time.Sleep(2 * roundPause)
 	})
 }
 
