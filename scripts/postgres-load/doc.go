@@ -1,10 +1,12 @@
 // Command postgres-load measures how fast callers take an id from a pool and give it back, in treenode
 // and in PostgreSQL. scripts/side-by-side-postgres builds it, starts PostgreSQL, and runs it.
 //
-// treenode has three nodes with default settings, and keeps the pool in two ways. As a range, it is one
-// numbered inventory, which Claim names. As providers, each id is a child of one parent, and ClaimFound
-// searches for one. The callers are goroutines that share one Go client. PostgreSQL has a
-// primary and two standbys, a row for each id, and a partial index of the free rows. Its callers share
+// treenode has three nodes with default settings, and keeps the pool in three ways. As a range, it is one
+// numbered inventory, which Claim names. A found range is the same, but ClaimFound searches for it. As
+// providers, each id is a child of one parent, and ClaimFound searches for one. The callers are goroutines
+// that share one Go client.
+//
+// PostgreSQL has a primary and two standbys, a row for each id, and a partial index of the free rows. Its callers share
 // a pool of connections, and claim with one prepared UPDATE that uses FOR UPDATE SKIP LOCKED. Both
 // stores respond once a write is on two disks.
 //

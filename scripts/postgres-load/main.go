@@ -90,7 +90,9 @@ func measurePool(ctx context.Context, o options, db *postgres, size int, out io.
 	}
 	defer func() { err = errors.Join(err, nodes.stop()) }()
 	var pools [numStores]*pool
-	for i, s := range [numStores]store{rangePool{nodes.client}, providerPool{nodes.client}, db} {
+	for i, s := range [numStores]store{
+		rangePool{nodes.client, "range"}, foundRangePool{rangePool{nodes.client, "found-range"}}, providerPool{nodes.client}, db,
+	} {
 		pools[i], err = newPool(ctx, storeNames[i], s, size)
 		if err != nil {
 			return nil, err

@@ -11,12 +11,13 @@ import (
 // The stores, in the order in which they take turns.
 const (
 	asRange = iota
+	asFoundRange
 	asProviders
 	inPostgres
 	numStores
 )
 
-var storeNames = [numStores]string{"range", "providers", "PostgreSQL"}
+var storeNames = [numStores]string{"range", "found range", "providers", "PostgreSQL"}
 
 // result is one run of one store.
 type result struct {
@@ -55,12 +56,12 @@ func meanRate(rows []row, store, first, end int) float64 {
 	return math.Exp(sumOfLogs / float64(len(rows)*(end-first)))
 }
 
-const progressHeader = "   ids  full callers    range/s  providers/s  PostgreSQL/s  failed calls"
+const progressHeader = "   ids  full callers    range/s  found range/s  providers/s  PostgreSQL/s  failed calls"
 
 // progress formats r as a line below progressHeader.
 func (r row) progress() string {
-	return fmt.Sprintf("%6d %4d%% %7d %10.0f %12.0f %13.0f %13d",
-		r.size, r.percent, r.callers, r.rate(asRange), r.rate(asProviders), r.rate(inPostgres), r.failed())
+	return fmt.Sprintf("%6d %4d%% %7d %10.0f %14.0f %12.0f %13.0f %13d",
+		r.size, r.percent, r.callers, r.rate(asRange), r.rate(asFoundRange), r.rate(asProviders), r.rate(inPostgres), r.failed())
 }
 
 // printSummary prints a Markdown table in which each line sums up the rows of one kind. scripts/figures expects
@@ -72,7 +73,7 @@ func printSummary(out io.Writer, rows []row, postgresVersion string) {
 	for _, full := range []bool{false, true} {
 		for _, callers := range []int{manyCallers, 1} {
 			cases := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.callers != callers || (r.percent == 100) != full })
-			for _, store := range []int{asRange, asProviders} {
+			for store := range inPostgres {
 				if len(cases) > 0 {
 					fmt.Fprintln(out, summaryLine(cases, store))
 				}

@@ -17,7 +17,6 @@ const (
 	idClass    = "CUSTOM_ID"
 	idPrefix   = "id-"
 	parentName = "pool"
-	rangeName  = "range"
 	// A large pool does not fit into one transaction.
 	providersPerCall = 2000
 	claimsPerCall    = 1000
@@ -57,15 +56,10 @@ func (p providerPool) occupy(ctx context.Context, ids []int) error {
 }
 
 func (p providerPool) claim(ctx context.Context) (lease, error) {
-	query := client.Question{Below: parentName, Groups: []client.Group{{Resources: oneID}}}
-	resp, err := p.client.ClaimFound(ctx, client.FindClaim{Question: query})
-	if errors.Is(err, client.ErrNothingFits) {
-		return lease{}, errFull
-	}
+	chosen, err := claimBelow(ctx, p.client, parentName)
 	if err != nil {
 		return lease{}, err
 	}
-	chosen := resp.Chosen[0]
 	return parseLease(strings.TrimPrefix(chosen.Allocations[0].Name, idPrefix), chosen.Consumer)
 }
 
@@ -75,25 +69,28 @@ func (p providerPool) release(ctx context.Context, l lease) error {
 }
 
 // rangePool is a store with one numbered inventory.
-type rangePool struct{ client *client.Client }
+type rangePool struct {
+	client *client.Client
+	name   string
+}
 
 func (p rangePool) create(ctx context.Context, size int) error {
 	if _, err := p.client.CreateResourceClass(ctx, idClass); err != nil {
 		return err
 	}
 	inventories := map[string]client.Inventory{idClass: {IDs: fmt.Sprint("0-", size-1)}}
-	_, err := p.client.Populate(ctx, client.PopulateProvider{Name: rangeName, Inventories: inventories})
+	_, err := p.client.Populate(ctx, client.PopulateProvider{Name: p.name, Inventories: inventories})
 	return err
 }
 
 func (p rangePool) occupy(ctx context.Context, ids []int) error {
 	return claimEach(ctx, p.client, ids, func(id int) client.Allocation {
-		return client.Allocation{Provider: rangeName, Resources: oneID, IDs: map[string][]string{idClass: {strconv.Itoa(id)}}}
+		return client.Allocation{Provider: p.name, Resources: oneID, IDs: map[string][]string{idClass: {strconv.Itoa(id)}}}
 	})
 }
 
 func (p rangePool) claim(ctx context.Context) (lease, error) {
-	claim := client.ConsumerClaim{UUID: uuid.NewString(), Allocations: []client.Allocation{{Provider: rangeName, Resources: oneID}}}
+	claim := client.ConsumerClaim{UUID: uuid.NewString(), Allocations: []client.Allocation{{Provider: p.name, Resources: oneID}}}
 	resp, err := p.client.Claim(ctx, claim)
 	if client.CodeOf(err) == client.CodeCapacityExceeded {
 		return lease{}, errFull
@@ -107,6 +104,30 @@ func (p rangePool) claim(ctx context.Context) (lease, error) {
 func (p rangePool) release(ctx context.Context, l lease) error {
 	_, err := p.client.Release(ctx, l.owner)
 	return err
+}
+
+// foundRangePool is a rangePool whose callers search for the inventory.
+type foundRangePool struct{ rangePool }
+
+func (p foundRangePool) claim(ctx context.Context) (lease, error) {
+	chosen, err := claimBelow(ctx, p.client, p.name)
+	if err != nil {
+		return lease{}, err
+	}
+	return parseLease(chosen.Allocations[0].IDs[idClass][0], chosen.Consumer)
+}
+
+// claimBelow claims any id in a provider's subtree, or returns errFull.
+func claimBelow(ctx context.Context, c *client.Client, provider string) (client.Chosen, error) {
+	query := client.Question{Below: provider, Groups: []client.Group{{Resources: oneID}}}
+	resp, err := c.ClaimFound(ctx, client.FindClaim{Question: query})
+	if errors.Is(err, client.ErrNothingFits) {
+		return client.Chosen{}, errFull
+	}
+	if err != nil {
+		return client.Chosen{}, err
+	}
+	return resp.Chosen[0], nil
 }
 
 // claimEach claims each id for a consumer of its own.
