@@ -118,6 +118,24 @@ func TestListingOfReservationsAfterAFailedChoice(t *testing.T) {
 	})
 }
 
+func TestHeldBackClaimIsListedWithoutItsReservation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _, _ := throttledLine(t)
+		holder, next := &visitor{rig: r, user: "holder", cpus: 6}, &visitor{rig: r, user: "next", cpus: 4}
+		holder.want(true, "while all CPUs are free")
+		next.want(false, "behind the holder")
+		r.postponeRound()
+		holder.release()
+		r.onQueue(func(q *Queue) { q.rounds.dirty = true }) // as watch does
+		synctest.Wait()
+		reserved, err := r.queue.Reserved(t.Context())
+		reserved = slices.DeleteFunc(reserved, func(got Reserved) bool { return got.Class != "VCPU" })
+		if err != nil || len(reserved) != 1 || reserved[0].Amount != next.cpus {
+			t.Errorf("got %+v and the error %v, want %d reserved CPUs", reserved, err, next.cpus)
+		}
+	})
+}
+
 func TestTransactionOfAnotherClassNeedsNoRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := throttledLine(t)
