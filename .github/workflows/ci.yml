@@ -38,7 +38,7 @@ jobs:
           sudo mount -o remount,exec,size=10g /dev/shm
           docker run --rm --init --privileged --network host --volume /tmp:/tmp --volume /dev/shm:/dev/shm \
             --volume /var/run/docker.sock:/var/run/docker.sock --volume "$PWD:$PWD" --workdir "$PWD" \
-            --env CI=true --env SIZE golang:1.26-bookworm bash -ec '
+            --env CI=true --env SIZE golang:1.27-bookworm bash -ec '
               apt-get update -q
               apt-get install -q -y --no-install-recommends docker.io docker-compose systemd
               git config --global --add safe.directory "$PWD"

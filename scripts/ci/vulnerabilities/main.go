@@ -25,7 +25,7 @@ import (
 
 const (
 	govulncheck = "golang.org/x/vuln/cmd/govulncheck"
-	scanner     = "v1.9.0"
+	scanner     = "v1.11.0"
 	vulndb      = "golang.org/x/vulndb"
 )
 
