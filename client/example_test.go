@@ -297,8 +297,7 @@ func ExampleConflictError() {
 	}
 
 	_, err = tree.Commit(ctx)
-	var conflict *client.ConflictError
-	if errors.As(err, &conflict) {
+	if conflict, ok := errors.AsType[*client.ConflictError](err); ok {
 		for _, p := range conflict.Conflicts {
 			fmt.Println(p.Name, p.Reasons, "generation", *p.Want, "is", *p.Have)
 		}

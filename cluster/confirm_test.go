@@ -136,7 +136,7 @@ func TestDeposedLeaderRejectsNothingFromItsQueue(t *testing.T) {
 		"extension of a backfilled claim": func(t *testing.T, leader *testNode) (request, func(*testNode)) {
 			consumer, ops := leasedClaim()
 			apply(ops[0], tree.SetHold{Consumer: consumer, For: 30 * time.Second.Microseconds(), Lease: 600},
-				tree.SetHoldTerms{Consumer: consumer, HoldTerms: tree.HoldTerms{Backfill: true}})(leader)
+				tree.SetHoldTerms{Consumer: consumer, Backfill: true})(leader)
 			reserveHost(t, leader)
 			return propose(plainUser, tree.SetHold{Consumer: consumer, For: time.Hour.Microseconds(), Lease: 600}), grow
 		},

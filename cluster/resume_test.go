@@ -22,7 +22,7 @@ func expiredClaims(t *testing.T, nodes []*testNode, count int) (consumers []tree
 		claim.Project, claim.User = plainUser.Project, plainUser.User
 		nodes[0].mustProposeAs(plainUser, command(t,
 			tree.Claim{Consumers: []tree.ConsumerClaim{claim}}, tree.SetHold{Consumer: consumer, Lease: 5},
-			tree.SetDetails{Consumer: consumer, Details: tree.Details{PID: jobPID}}))
+			tree.SetDetails{Consumer: consumer, PID: jobPID}))
 		consumers = append(consumers, consumer)
 	}
 	await(t, "the leases have run out", func(ctx context.Context) error {

@@ -67,8 +67,8 @@ func golden(t *testing.T, name string, have []byte) []byte {
 func goldenOps() []tree.Op {
 	ref := func(n int, name string) tree.Ref { return tree.Ref{UUID: uuid(n), Name: name} }
 	inventories := []tree.InventoryOf{
-		{Class: "VCPU", Inventory: tree.Inventory{Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.RatioOf(1.5)}},
-		{Class: "CUSTOM_GOLD", Inventory: tree.Inventory{Total: 1<<31 - 1, MinUnit: 3, MaxUnit: 5, StepSize: -1}},
+		{Class: "VCPU", Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.RatioOf(1.5)},
+		{Class: "CUSTOM_GOLD", Total: 1<<31 - 1, MinUnit: 3, MaxUnit: 5, StepSize: -1},
 	}
 	consumers := []tree.ConsumerClaim{
 		{Consumer: uuid(20), Project: "project", User: "user", Type: "INSTANCE", Allocations: []tree.AllocationOf{
@@ -121,8 +121,8 @@ func goldenOps() []tree.Op {
 		tree.SetHold{Consumer: uuid(20), For: 3_600_000_000, Lease: 30},
 		tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(20), Revision: 300}, {Consumer: uuid(21), Revision: 1}}},
 		tree.SetLimit{Project: "ml", Class: "PGPU", Amount: 10},
-		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(1), Pulse: tree.Pulse{Every: 60, SilentSince: start}}, {Provider: uuid(2)}}},
-		tree.SetDetails{Consumer: uuid(20), Details: tree.Details{Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"}, Started: start},
+		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(1), Every: 60, SilentSince: start}, {Provider: uuid(2)}}},
+		tree.SetDetails{Consumer: uuid(20), Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py", Started: start},
 		tree.SetUserLimit{User: "ann", Class: "PGPU", Amount: 4},
 		tree.AddUser{Name: "ann", Project: "ml", Roles: []string{"user", "reader"}, Token: "default", Hash: tree.TokenHash{1, 31: 2}},
 		tree.FoundUsers{Users: []tree.AddUser{{Name: "root", Project: "admin", Roles: []string{"admin"}, Token: "default", Hash: tree.TokenHash{3}}}},
@@ -133,7 +133,7 @@ func goldenOps() []tree.Op {
 		tree.SetUnclaimed{Host: ref(1, "host"), Uses: []tree.UnclaimedUse{
 			{Job: true, Consumer: uuid(20), PID: 4242, User: "eva", Command: "python", Providers: []tree.UUID{uuid(2)}, Since: start},
 		}},
-		tree.SetHoldTerms{Consumer: uuid(20), HoldTerms: tree.HoldTerms{Grace: 10, Backfill: true}},
+		tree.SetHoldTerms{Consumer: uuid(20), Grace: 10, Backfill: true},
 		tree.AddUserToken{User: "ann", Token: "ci", Hash: tree.TokenHash{4}},
 		tree.SetOperator{User: "ann", Operator: true},
 		tree.AdoptClaims{User: "ann", Consumers: []tree.UUID{uuid(20), uuid(21)}},

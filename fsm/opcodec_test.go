@@ -199,7 +199,7 @@ func preconditions() map[string]tree.Precondition {
 		"own_host":            {Kind: tree.OwnHost, Provider: tree.ByName("host")},
 		"provider_has": {Kind: tree.ProviderHas, Provider: provider, Has: &tree.Expectation{
 			Name:        "host",
-			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.One}}},
+			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.One}},
 			Classes:     []string{"VCPU", "PGPU"},
 			Traits:      &[]string{"CUSTOM_FAST"},
 			Aggregates:  new([]tree.UUID),

@@ -22,8 +22,8 @@ func smallView(t testing.TB) *View {
 	b.AddProvider(tree.ProviderRecord{
 		Number: 3, Parent: 1, Root: 1, UUID: uuid(3), Name: "numa0", Generation: 6, Created: start, Updated: start,
 		Inventories: []tree.InventoryRecord{
-			{Class: 10000, Inventory: tree.Inventory{Total: 100, Reserved: 1, MinUnit: 1, MaxUnit: 100, StepSize: 1, Ratio: tree.One}, Used: 9},
-			{Class: 10001, Inventory: tree.Inventory{Total: 1<<31 - 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}},
+			{Class: 10000, Total: 100, Reserved: 1, MinUnit: 1, MaxUnit: 100, StepSize: 1, Ratio: tree.One, Used: 9},
+			{Class: 10001, Total: 1<<31 - 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One},
 		},
 		Devices: []tree.DeviceRecord{{Class: 10000, Identifier: "bar", Metadata: "{}"}, {Class: 10001, Identifier: "coin"}},
 	})
@@ -133,7 +133,7 @@ func smallViewWithPulses(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithLimits(t)
 	state, _, err := v.Tree.Apply(start+3, tree.Txn{Ops: []tree.Op{tree.SetPulses{Pulses: []tree.PulseOf{
-		{Provider: uuid(1), Pulse: tree.Pulse{Every: 60, SilentSince: start}}, {Provider: uuid(3), Pulse: tree.Pulse{Every: 10}},
+		{Provider: uuid(1), Every: 60, SilentSince: start}, {Provider: uuid(3), Every: 10},
 	}}}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +151,7 @@ func smallViewWithPeople(t testing.TB) *View {
 		tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 3600},
 	}
 	for c := range v.Tree.Consumers(tree.UUID{}) {
-		ops = append(ops, tree.SetDetails{Consumer: c.UUID(), Details: tree.Details{Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"}})
+		ops = append(ops, tree.SetDetails{Consumer: c.UUID(), Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"})
 	}
 	state, _, err := v.Tree.WithRules(tree.RulesFourth).Apply(start+4, tree.Txn{Ops: ops}, nil)
 	if err != nil {
@@ -193,13 +193,13 @@ func smallViewWithJobs(t testing.TB) *View {
 	state, _, err := v.Tree.WithRules(tree.RulesFifth).Apply(start+6, tree.Txn{Ops: []tree.Op{
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Project: "ml", Allocations: []tree.AllocationOf{allocation}}}},
 		tree.SetHold{Consumer: job, Lease: 30}, tree.SetName{Of: tree.OfConsumer, UUID: job, Name: "job"},
-		tree.SetDetails{Consumer: job, Details: tree.Details{Login: "eva", PID: 7}},
-		tree.SetHoldTerms{Consumer: job, HoldTerms: tree.HoldTerms{Grace: 10}},
+		tree.SetDetails{Consumer: job, Login: "eva", PID: 7},
+		tree.SetHoldTerms{Consumer: job, Grace: 10},
 		tree.AddStandardNames{Classes: tree.StandardResourceClasses()},
 		tree.CreateProvider{UUID: gpu.UUID, Name: "spare GPU"},
-		tree.SetInventories{Provider: gpu, Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}},
+		tree.SetInventories{Provider: gpu, Inventories: []tree.InventoryOf{{Class: "PGPU", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}},
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: short, Project: "ml", User: "eva", Allocations: []tree.AllocationOf{{Provider: gpu, Class: "PGPU", Amount: 1}}}}},
-		tree.SetHold{Consumer: short, For: 60_000_000}, tree.SetHoldTerms{Consumer: short, HoldTerms: tree.HoldTerms{Backfill: true}},
+		tree.SetHold{Consumer: short, For: 60_000_000}, tree.SetHoldTerms{Consumer: short, Backfill: true},
 		tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: v.Tree.Revision() + 1}}},
 		tree.SetUnclaimed{Host: tree.ByUUID(host.UUID()), Uses: []tree.UnclaimedUse{{Job: true, PID: 7, User: "eva", Providers: []tree.UUID{host.UUID()}}}},
 	}}, nil)

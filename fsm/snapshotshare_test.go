@@ -12,11 +12,11 @@ import (
 // Decoded commands share equal strings. If a restored state did not, a node that is nearly full could not restart.
 func TestRestoredDetailsShareStrings(t *testing.T) {
 	host := tree.ByName("host")
-	cpus := tree.InventoryOf{Class: "VCPU", Inventory: tree.Inventory{Total: 2, MinUnit: 1, MaxUnit: 2, StepSize: 1, Ratio: tree.One}}
+	cpus := tree.InventoryOf{Class: "VCPU", Total: 2, MinUnit: 1, MaxUnit: 2, StepSize: 1, Ratio: tree.One}
 	ops := []tree.Op{tree.CreateProvider{UUID: tree.UUID{9}, Name: host.Name}, tree.SetInventories{Provider: host, Inventories: []tree.InventoryOf{cpus}}}
 	for _, id := range []tree.UUID{{1}, {2}} {
 		claim := tree.ConsumerClaim{Consumer: id, Project: "p", User: "u", Allocations: []tree.AllocationOf{{Provider: host, Class: "VCPU", Amount: 1}}}
-		ops = append(ops, tree.Claim{Consumers: []tree.ConsumerClaim{claim}}, tree.SetDetails{Consumer: id, Details: tree.Details{Command: "train"}})
+		ops = append(ops, tree.Claim{Consumers: []tree.ConsumerClaim{claim}}, tree.SetDetails{Consumer: id, Command: "train"})
 	}
 	state, _, err := tree.New().Apply(1, tree.Txn{Ops: ops}, nil)
 	if err != nil {

@@ -44,7 +44,7 @@ func hosts(n int, name string) tree.Populate {
 	for i := range n {
 		all = append(all, tree.PopulateProvider{
 			NewUUID: tree.UUID{2, byte(i >> 8), byte(i)}, Name: fmt.Sprintf("%s%03d", name, i), Parent: tree.ByName("region"),
-			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}},
+			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}},
 		})
 	}
 	return tree.Populate{Providers: all}

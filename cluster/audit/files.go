@@ -94,13 +94,13 @@ func readTail(dir string) (t chainTail, err error) {
 	if err != nil {
 		return chainTail{}, err
 	}
-	for i := len(numbers) - 1; i >= 0; i-- {
-		path := filepath.Join(dir, fileName(numbers[i]))
+	for _, number := range slices.Backward(numbers) {
+		path := filepath.Join(dir, fileName(number))
 		found, err := readFileTail(path)
 		if err != nil {
 			return chainTail{}, err
 		}
-		found.number = numbers[i]
+		found.number = number
 		if found.size > 0 {
 			found.torn += t.torn
 			return found, nil

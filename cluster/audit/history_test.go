@@ -76,7 +76,7 @@ func TestHistory(t *testing.T) {
 		tree.MoveProvider{Provider: tree.ByName("old"), Parent: tree.ByName("host001")}, // 12
 		claim(9, "", "old", 3),                                                          // 13
 		tree.SetInventories{Provider: tree.ByName("host001"), Inventories: []tree.InventoryOf{
-			{Class: "VCPU", Inventory: tree.Inventory{Total: 16, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}},
+			{Class: "VCPU", Total: 16, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One},
 		}}, // 14
 	)
 	first, third, nine := tree.UUID{2, 0, 0}.String(), tree.UUID{2, 0, 2}.String(), tree.UUID{9}.String()

@@ -49,12 +49,10 @@ func DamageIn(err error) *DamageError {
 	if fault.IsOutOfFiles(err) {
 		return nil
 	}
-	var damageErr *DamageError
-	if errors.As(err, &damageErr) {
+	if damageErr, ok := errors.AsType[*DamageError](err); ok {
 		return damageErr
 	}
-	var corrupt *logstore.CorruptError
-	if errors.As(err, &corrupt) {
+	if corrupt, ok := errors.AsType[*logstore.CorruptError](err); ok {
 		reason := corrupt.Reason
 		if corrupt.Key != "" {
 			reason = fmt.Sprintf("stable value %q: %s", corrupt.Key, reason)

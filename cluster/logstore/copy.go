@@ -137,20 +137,16 @@ func copyFile(from, to string) (err error) {
 
 // withOriginalPath rewrites the paths in err from the copy to the original.
 func withOriginalPath(err error, copied, path string) error {
-	var corrupt *CorruptError
-	var open *OpenError
-	var file *fs.PathError
-	var key *atrest.MissingKeyError
-	if errors.As(err, &key) {
+	if key, ok := errors.AsType[*atrest.MissingKeyError](err); ok {
 		key.Path = strings.Replace(key.Path, copied, path, 1)
 	}
-	if errors.As(err, &corrupt) {
+	if corrupt, ok := errors.AsType[*CorruptError](err); ok {
 		corrupt.Path = strings.Replace(corrupt.Path, copied, path, 1)
 	}
-	if errors.As(err, &open) {
+	if open, ok := errors.AsType[*OpenError](err); ok {
 		open.Path = strings.Replace(open.Path, copied, path, 1)
 	}
-	if errors.As(err, &file) {
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
 		file.Path = strings.Replace(file.Path, copied, path, 1)
 	}
 	return err

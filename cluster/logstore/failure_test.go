@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -279,9 +280,7 @@ func TestWatchdog(t *testing.T) {
 		OpGetLog: func(s *Store) error { return s.GetLog(5, &raft.Log{}) },
 		OpGet:    func(s *Store) error { _, err := s.GetUint64([]byte("k")); return err },
 	}
-	for op, write := range writes {
-		calls[op] = write
-	}
+	maps.Copy(calls, writes)
 	for op, call := range calls {
 		t.Run(string(op), func(t *testing.T) {
 			// In virtual time, the timeout expires only once the call hangs in the disk.

@@ -93,7 +93,7 @@ func (t *tally) addOmitted(s *tree.State, op tree.Populate) {
 }
 
 func (t *tally) addConsumersOf(s *tree.State, user string) {
-	owned := &tree.Choice{Owned: tree.Owned{Users: []string{user}}}
+	owned := &tree.Choice{Users: []string{user}}
 	for c := range s.ConsumersAmong(owned, tree.UUID{}) {
 		if !owned.Holds(c) {
 			continue

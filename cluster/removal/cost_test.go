@@ -19,7 +19,7 @@ func txnOf(ops ...tree.Op) tree.Txn { return tree.Txn{Ops: ops} }
 // newState returns a site with ten racks of 500 hosts, and 5,000 claims of the user eva on another root.
 func newState(t *testing.T) (s *tree.State, site tree.Populate, consumers []tree.UUID) {
 	t.Helper()
-	vcpus := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 1 << 20, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}
+	vcpus := []tree.InventoryOf{{Class: "VCPU", Total: 1 << 20, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}
 	add := func(name, parent string) {
 		site.Providers = append(site.Providers, tree.PopulateProvider{UUID: uuidOf(name), Name: name, Parent: tree.ByName(parent), Inventories: &vcpus})
 	}

@@ -242,7 +242,7 @@ func TestClockErrors(t *testing.T) {
 	withSite(t, "orderly restart to set the clock", 1, func(s *site) {
 		before := s.claim("before", 4*time.Hour)
 		for range 8 { // enough log for a snapshot at shutdown
-			s.propose(slices.Repeat([]tree.Op{tree.SetDetails{Consumer: before.consumer, Details: tree.Details{Command: strings.Repeat("x", 250)}}}, 600)...)
+			s.propose(slices.Repeat([]tree.Op{tree.SetDetails{Consumer: before.consumer, Command: strings.Repeat("x", 250)}}, 600)...)
 		}
 		s.boot(0, 8*time.Hour)
 		s.node().ShortenStart(s.t.Context())

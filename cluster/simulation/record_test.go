@@ -25,7 +25,7 @@ const firstTotal = 1
 func registerName(i int) string { return fmt.Sprintf("register%d", i) }
 
 func total(n int64) []tree.InventoryOf {
-	return []tree.InventoryOf{{Class: class, Inventory: tree.Inventory{Total: n, MinUnit: 1, MaxUnit: n, StepSize: 1, Ratio: tree.One}}}
+	return []tree.InventoryOf{{Class: class, Total: n, MinUnit: 1, MaxUnit: n, StepSize: 1, Ratio: tree.One}}
 }
 
 // write is a command that changes one register. endTick is 0 while its outcome is unknown.

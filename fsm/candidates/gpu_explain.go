@@ -33,7 +33,7 @@ func (p *plan) addGPUCriteria(all []criterion, kinds []kindCriteria) []criterion
 			}
 		}
 		optional := f.stage == StageGPUModel || f.stage == StageGPUMemory
-		all = append(all, criterion{Condition: Condition{Stage: f.stage, Detail: f.detail}, group: -1, essential: !optional})
+		all = append(all, criterion{Stage: f.stage, Detail: f.detail, group: -1, essential: !optional})
 	}
 	return all
 }

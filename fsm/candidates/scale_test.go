@@ -91,7 +91,7 @@ var workloads = []struct {
 	{"8 children 6 groups all", devices(1, 8), &Request{Nested: true, Groups: identicalGroups(6, Resource{"VGPU", 1})}, 20160, 400_000},
 	{"2x48 children 48 groups isolate", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(48, Resource{"VGPU", 1}), Policy: Isolate, Limit: 1000}, 1000, 300_000},
 	{"2x48 children 48 groups none", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(48, Resource{"VGPU", 1}), Limit: 1000}, 1000, 300_000},
-	{"2x48 children 48 groups breadth first", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(48, Resource{"VGPU", 1}), Limit: 1000, Options: Options{Order: BreadthFirst}}, 1000, 300_000},
+	{"2x48 children 48 groups breadth first", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(48, Resource{"VGPU", 1}), Limit: 1000, Order: BreadthFirst}, 1000, 300_000},
 	{"2x48 children 49 groups isolate", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(49, Resource{"VGPU", 1}), Policy: Isolate, Limit: 1000}, 0, 500},
 	{"2x48 children 49 groups none", devices(2, 48), &Request{Nested: true, Groups: identicalGroups(49, Resource{"VGPU", 1}), Limit: 1000}, 0, 500},
 	{"1000 flat hosts", flat(1000), flatRequest(), 1000, 10_000},

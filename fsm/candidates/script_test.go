@@ -90,7 +90,7 @@ func parseProvider(t *testing.T, fields []string) *testProvider {
 		case "traits":
 			p.traits = strings.Split(value, ",")
 		case "aggregates":
-			for _, a := range strings.Split(value, ",") {
+			for a := range strings.SplitSeq(value, ",") {
 				p.aggregates = append(p.aggregates, int(integer(t, a)))
 			}
 		default:
@@ -216,7 +216,7 @@ func parseGroup(t *testing.T, w world, args []string) Group {
 	}
 	aggregates := func(text string) []tree.UUID {
 		var all []tree.UUID
-		for _, a := range strings.Split(text, "|") {
+		for a := range strings.SplitSeq(text, "|") {
 			all = append(all, testUUID(1000+int(integer(t, a))))
 		}
 		return all

@@ -116,7 +116,7 @@ func TestRandom(t *testing.T) {
 		seen := map[string]bool{}
 		for seed := range uint64(200) {
 			r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Limit: 3,
-				Options: Options{Random: true, Seed: seed, MaxGenerated: limit}}
+				Random: true, Seed: seed, MaxGenerated: limit}
 			got := collect(t, s, r)
 			distinct := slices.Compact(slices.Sorted(slices.Values(got)))
 			if len(got) != 3 || len(distinct) != 3 {
@@ -133,7 +133,7 @@ func TestRandom(t *testing.T) {
 			t.Errorf("bound %d: %d of %d candidates were ever chosen", limit, len(seen), len(all))
 		}
 	}
-	r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Options: Options{Random: true, MaxGenerated: 6}}
+	r := &Request{Nested: true, Groups: identicalGroups(1, Resource{"VGPU", 1}), Random: true, MaxGenerated: 6}
 	if got := collect(t, s, r); len(got) != 6 {
 		t.Errorf("without a limit %d candidates, want 6", len(got))
 	}
@@ -239,9 +239,9 @@ func TestInvalidRequests(t *testing.T) {
 		{Request{}, CodeInvalid, "groups"},
 		{Request{Groups: make([]Group, maxGroups+1)}, CodeInvalid, "groups"},
 		{Request{Groups: []Group{{Resources: vcpu}}, Limit: -1}, CodeInvalid, "limit"},
-		{Request{Groups: []Group{{Resources: vcpu}}, Options: Options{MaxGenerated: -1}}, CodeInvalid, "max_generated"},
-		{Request{Groups: []Group{{Resources: vcpu}}, Options: Options{MaxSteps: -1}}, CodeInvalid, "max_steps"},
-		{Request{Groups: []Group{{Resources: vcpu}}, Options: Options{Prefer: Spread + 1}}, CodeInvalid, "prefer"},
+		{Request{Groups: []Group{{Resources: vcpu}}, MaxGenerated: -1}, CodeInvalid, "max_generated"},
+		{Request{Groups: []Group{{Resources: vcpu}}, MaxSteps: -1}, CodeInvalid, "max_steps"},
+		{Request{Groups: []Group{{Resources: vcpu}}, Prefer: Spread + 1}, CodeInvalid, "prefer"},
 		{Request{Groups: []Group{{Resources: vcpu}}, GPUs: &GPUs{Model: strings.Repeat("a", maxModelBytes+1)}}, CodeInvalid, "gpus.model"},
 		{Request{Groups: []Group{{Resources: vcpu}}, GPUs: &GPUs{MemoryMiB: -1}}, CodeInvalid, "gpus.memory_mib"},
 		{Request{Groups: []Group{{Resources: vcpu}}, GPUs: &GPUs{MemoryMiB: maxAmount + 1}}, CodeInvalid, "gpus.memory_mib"},

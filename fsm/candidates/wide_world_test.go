@@ -173,7 +173,7 @@ func randomChange(rng *rand.Rand, w world, claims []tree.UUID) tree.Op {
 	some := tree.ByUUID(testUUID(1 + at))
 	var silent tree.SetPulses
 	for i := range oneOf(rng, 1, 30) {
-		silent.Pulses = append(silent.Pulses, tree.PulseOf{Provider: testUUID(1 + (at+i)%len(w)), Pulse: tree.Pulse{Every: 5, SilentSince: 1}})
+		silent.Pulses = append(silent.Pulses, tree.PulseOf{Provider: testUUID(1 + (at+i)%len(w)), Every: 5, SilentSince: 1})
 	}
 	return oneOf[tree.Op](rng,
 		silent,

@@ -7,7 +7,7 @@ func ownerlessJob(t *testing.T) *State {
 	t.Helper()
 	return mustApply(t, sample(t).WithRules(RulesSixth),
 		Claim{[]ConsumerClaim{{Consumer: job, Allocations: []AllocationOf{alloc("numa1", "VCPU", 2)}}}},
-		SetHold{job, 3600 * second, 30}, SetDetails{Consumer: job, Details: Details{Login: "eva"}})
+		SetHold{job, 3600 * second, 30}, SetDetails{Consumer: job, Login: "eva"})
 }
 
 func TestAdoptionChangesOnlyTheUser(t *testing.T) {

@@ -29,7 +29,7 @@ func TestCordonSurvivesProviderUpdates(t *testing.T) {
 		devices(Set, "numa0", Device{"VGPU", "a", ""}),
 		put(Upsert, "numa0", inv("VCPU", 9)),
 		populate(nodeByUUID(1, "host", ""), nodeByUUID(2, "numa0", "host").with(func(p *PopulateProvider) {
-			p.Traits, p.Aggregates, p.Resources = ptr([]string{"CUSTOM_FREE"}), ptr([]UUID{testUUID(202)}), ptr([]Device(nil))
+			p.Traits, p.Aggregates, p.Resources = new([]string{"CUSTOM_FREE"}), new([]UUID{testUUID(202)}), new([]Device(nil))
 		}), nodeByUUID(3, "numa1", "host"), nodeByUUID(4, "nic", "numa0")),
 		reshape(reshapeList(newInventories("numa0", inv("VCPU", 5)))),
 		RenameProvider{ByName("numa0"), "numa"},

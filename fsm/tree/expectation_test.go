@@ -21,15 +21,15 @@ func TestProviderHas(t *testing.T) {
 	}{
 		{"nothing", nil, ""},
 		{"everything", &Expectation{
-			Name: "p", Inventories: ptr(invs(inv("DISK_GB", 100), inv("VCPU", 8))), Traits: &[]string{"HW_CPU_X86_AVX", "COMPUTE_NODE"},
+			Name: "p", Inventories: new(invs(inv("DISK_GB", 100), inv("VCPU", 8))), Traits: &[]string{"HW_CPU_X86_AVX", "COMPUTE_NODE"},
 			Aggregates: &[]UUID{testUUID(8), testUUID(7)}, Resources: &[]Device{{"PCI_DEVICE", "a", "x"}},
 			MaxUsed: []UsageBound{{"VCPU", 3}, {"PGPU", 0}, {"CUSTOM_UNKNOWN", 0}},
 		}, ""},
-		{"some classes", &Expectation{Inventories: ptr(invs(inv("VCPU", 8))), Classes: []string{"VCPU", "CUSTOM_UNKNOWN"}}, ""},
+		{"some classes", &Expectation{Inventories: new(invs(inv("VCPU", 8))), Classes: []string{"VCPU", "CUSTOM_UNKNOWN"}}, ""},
 		{"name", &Expectation{Name: "q"}, "another name"},
-		{"an additional class", &Expectation{Inventories: ptr(invs(inv("VCPU", 8)))}, "other inventories"},
+		{"an additional class", &Expectation{Inventories: new(invs(inv("VCPU", 8)))}, "other inventories"},
 		{"a class that should be absent", &Expectation{Inventories: new([]InventoryOf), Classes: []string{"VCPU"}}, "other inventories"},
-		{"a field", &Expectation{Inventories: ptr(invs(inv("VCPU", 8, reserved(1)))), Classes: []string{"VCPU"}}, "other inventories"},
+		{"a field", &Expectation{Inventories: new(invs(inv("VCPU", 8, reserved(1)))), Classes: []string{"VCPU"}}, "other inventories"},
 		{"an additional trait", &Expectation{Traits: &[]string{"COMPUTE_NODE"}}, "other traits"},
 		{"an unknown trait", &Expectation{Traits: &[]string{"COMPUTE_NODE", "CUSTOM_UNKNOWN"}}, "other traits"},
 		{"no aggregates", &Expectation{Aggregates: new([]UUID)}, "other aggregates"},
@@ -37,7 +37,7 @@ func TestProviderHas(t *testing.T) {
 		{"other aggregates of the same number", &Expectation{Aggregates: &[]UUID{testUUID(7), testUUID(9)}}, "other aggregates"},
 		{"other traits of the same number", &Expectation{Traits: &[]string{"COMPUTE_NODE", "HW_CPU_X86_AVX2"}}, "other traits"},
 		{"all traits and an unknown one", &Expectation{Traits: &[]string{"COMPUTE_NODE", "HW_CPU_X86_AVX", "CUSTOM_UNKNOWN"}}, "other traits"},
-		{"an unknown class", &Expectation{Inventories: ptr(invs(inv("CUSTOM_UNKNOWN", 1))), Classes: []string{"CUSTOM_UNKNOWN"}}, "other inventories"},
+		{"an unknown class", &Expectation{Inventories: new(invs(inv("CUSTOM_UNKNOWN", 1))), Classes: []string{"CUSTOM_UNKNOWN"}}, "other inventories"},
 		{"usage in the last bound", &Expectation{MaxUsed: []UsageBound{{"CUSTOM_UNKNOWN", 0}, {"PGPU", 0}, {"DISK_GB", 0}, {"VCPU", 2}}}, "more VCPU claimed"},
 		{"usage", &Expectation{MaxUsed: []UsageBound{{"VCPU", 2}}}, "more VCPU claimed"},
 	} {

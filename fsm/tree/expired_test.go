@@ -13,7 +13,7 @@ func expiredJob(t *testing.T) *State {
 	t.Helper()
 	s := applyAt(t, sample(t).WithRules(RulesFifth), now-60*second,
 		Claim{[]ConsumerClaim{{Consumer: job, Project: "p", User: "u", Allocations: []AllocationOf{alloc("numa1", "VCPU", 2)}}}},
-		SetHold{job, 3600 * second, 30}, SetName{OfConsumer, job, "train"}, SetDetails{Consumer: job, Details: Details{Login: "eva", PID: 7}})
+		SetHold{job, 3600 * second, 30}, SetName{OfConsumer, job, "train"}, SetDetails{Consumer: job, Login: "eva", PID: 7})
 	return mustApply(t, s, EndHolds{[]EndedHold{{job, s.Revision()}}})
 }
 

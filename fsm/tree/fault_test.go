@@ -22,8 +22,8 @@ var faultCases = []struct {
 	{"un-parent", []Op{MoveProvider{ByName("numa0"), ByName("")}}},
 	{"populate", []Op{populate(
 		nodeByUUID(1, "host", "").with(func(p *PopulateProvider) {
-			p.Inventories, p.Traits = ptr(invs(inv("VCPU", 1))), ptr([]string{"CUSTOM_FREE"})
-			p.Aggregates, p.Resources = ptr([]UUID{testUUID(202)}), ptr([]Device{{"VGPU", "a", ""}})
+			p.Inventories, p.Traits = new(invs(inv("VCPU", 1))), new([]string{"CUSTOM_FREE"})
+			p.Aggregates, p.Resources = new([]UUID{testUUID(202)}), new([]Device{{"VGPU", "a", ""}})
 		}),
 		nodeByUUID(2, "nic", "x"), nodeByUUID(4, "numa0", "nic"), // removes numa1
 		nodeByName(11, "y", "x"), nodeByName(12, "x", "host"),
@@ -75,7 +75,7 @@ var faultCases = []struct {
 		Claim{[]ConsumerClaim{{Consumer: testUUID(absent), Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}}, AdoptClaims{"ann", []UUID{testUUID(absent)}},
 	}},
 	{"set user limits", []Op{SetUserLimit{EveryUser, "VCPU", 9}, SetUserLimit{"ann", DurationClass, 90}, Release{[]UUID{testUUID(guest)}}}},
-	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Details: Details{Login: "eva"}}, Release{[]UUID{testUUID(guest)}}}},
+	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Login: "eva"}, Release{[]UUID{testUUID(guest)}}}},
 	{"silence", []Op{SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(1, 60, 5), pulse(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},
 	{"resume", []Op{
 		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), SetHoldTerms{testUUID(absent), HoldTerms{Grace: 10}},

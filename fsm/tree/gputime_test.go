@@ -129,7 +129,7 @@ func TestBackfilledLeaseIsOverdue(t *testing.T) {
 func leaseGPU(t *testing.T, at Time) *State {
 	t.Helper()
 	return applyAt(t, gpuPool(t, RulesSixth), at, claimGPUs(10, "ann", 1), lease(10, 30),
-		SetDetails{Consumer: testUUID(10), Details: Details{PID: 7}})
+		SetDetails{Consumer: testUUID(10), PID: 7})
 }
 
 func endHold(s *State, consumer int) EndHolds {
@@ -245,7 +245,7 @@ func TestUnusedRecordIsNotCharged(t *testing.T) {
 	wantGPUHours(t, applyAt(t, s, 3*hourMicros, reportJob(8)), "ann", end, heldFor(1)/2)
 
 	// The same process has got another claim, and a report from before that arrives late.
-	s = applyAt(t, s, 3*hourMicros, claimGPUs(11, "bob", 1), SetDetails{Consumer: testUUID(11), Details: Details{PID: 7}})
+	s = applyAt(t, s, 3*hourMicros, claimGPUs(11, "bob", 1), SetDetails{Consumer: testUUID(11), PID: 7})
 	wantGPUHours(t, applyAt(t, s, 4*hourMicros, reportJob(7)), "ann", end, heldFor(1)/2)
 }
 

@@ -22,7 +22,7 @@ func jobsInEveryState(t *testing.T) (s *State, ofAnn, ofBob []JobID) {
 			consumer := claimOfJob(spec.ID)
 			claim := []Op{
 				Claim{[]ConsumerClaim{{Consumer: consumer, User: user, Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}},
-				SetHold{Consumer: consumer, Lease: 30}, SetDetails{Consumer: consumer, Details: Details{PID: 7}},
+				SetHold{Consumer: consumer, Lease: 30}, SetDetails{Consumer: consumer, PID: 7},
 			}
 			start, inParts := StartJob{spec, consumer, "host"}, spec
 			inParts.Fields = trainPart(1).Fields

@@ -60,7 +60,7 @@ func TestOwnClaims(t *testing.T) {
 		id := testUUID(consumer)
 		for _, op := range []Op{
 			Release{[]UUID{id}}, holdOp(consumer, 5, 0), claimAs("ml", "eva", consumer, 1),
-			SetName{OfConsumer, id, "x"}, SetDetails{Consumer: id, Details: Details{Login: "x"}},
+			SetName{OfConsumer, id, "x"}, SetDetails{Consumer: id, Login: "x"},
 		} {
 			if _, e := applyAfter(t, s, 0, Txn{Preconditions: eva, Ops: []Op{op}}); allowed != (e == nil) || e != nil && e.Code != CodeForbidden {
 				t.Errorf("%s: got %v, want allowed = %v", Summary(op), e, allowed)

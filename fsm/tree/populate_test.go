@@ -39,11 +39,11 @@ var populateRejections = []rejectionCase{
 	{"a root below its child", []Op{populate(nodeByUUID(1, "host", "numa0"), nodeByUUID(2, "numa0", "host"), nodeByUUID(4, "nic", "numa0"))}, CodeLoop, "providers[0].parent", 0},
 	{"three in a ring behind others", []Op{populate(nodeByName(6, "a", ""), nodeByName(7, "b", "a"), nodeByName(8, "c", "e"), nodeByName(9, "d", "c"), nodeByName(10, "e", "d"))}, CodeLoop, "providers[2].parent", 0},
 	{"a descendant in use goes", []Op{populate(nodeByUUID(2, "numa0", "host"))}, CodeProviderInUse, "providers", 0},
-	{"a bad inventory", []Op{populate(nodeByName(9, "x", "").with(func(p *PopulateProvider) { p.Inventories = ptr(invs(inv("VCPU", 0))) }))}, CodeInvalid, "providers[0].inventories.VCPU.total", 0},
-	{"an inventory in use goes", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Inventories = ptr(invs()) }))}, CodeInventoryInUse, "providers[0].inventories.DISK_GB", 0},
-	{"an unknown trait", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Traits = ptr([]string{"CUSTOM_X"}) }))}, CodeTraitNotFound, "providers[0].traits", 0},
-	{"the zero aggregate", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Aggregates = ptr([]UUID{{}}) }))}, CodeInvalid, "providers[0].aggregates", 0},
-	{"a device of an unknown class", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Resources = ptr([]Device{{"CUSTOM_X", "a", ""}}) }))}, CodeClassNotFound, "providers[0].resources.CUSTOM_X", 0},
+	{"a bad inventory", []Op{populate(nodeByName(9, "x", "").with(func(p *PopulateProvider) { p.Inventories = new(invs(inv("VCPU", 0))) }))}, CodeInvalid, "providers[0].inventories.VCPU.total", 0},
+	{"an inventory in use goes", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Inventories = new(invs()) }))}, CodeInventoryInUse, "providers[0].inventories.DISK_GB", 0},
+	{"an unknown trait", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Traits = new([]string{"CUSTOM_X"}) }))}, CodeTraitNotFound, "providers[0].traits", 0},
+	{"the zero aggregate", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Aggregates = new([]UUID{{}}) }))}, CodeInvalid, "providers[0].aggregates", 0},
+	{"a device of an unknown class", []Op{populate(nodeByUUID(5, "storage", "").with(func(p *PopulateProvider) { p.Resources = new([]Device{{"CUSTOM_X", "a", ""}}) }))}, CodeClassNotFound, "providers[0].resources.CUSTOM_X", 0},
 }
 
 // formatForest formats the provider names, with children in brackets after their parent.
@@ -112,17 +112,17 @@ func TestPopulateContents(t *testing.T) {
 		gain uint64
 	}{
 		{"nothing given", storage(func(*PopulateProvider) {}), 0},
-		{"the same inventories", storage(func(p *PopulateProvider) { p.Inventories = ptr(invs(disk)) }), 0},
-		{"other inventories", storage(func(p *PopulateProvider) { p.Inventories = ptr(invs(disk, inv("VCPU", 1))) }), 1},
-		{"the same traits", storage(func(p *PopulateProvider) { p.Traits = ptr([]string{sharingTrait}) }), 0},
-		{"no traits", storage(func(p *PopulateProvider) { p.Traits = ptr([]string{}) }), 1},
-		{"the same aggregates", storage(func(p *PopulateProvider) { p.Aggregates = ptr([]UUID{testUUID(201)}) }), 0},
-		{"other aggregates", storage(func(p *PopulateProvider) { p.Aggregates = ptr([]UUID{testUUID(202), testUUID(201)}) }), 1},
-		{"no devices, as before", storage(func(p *PopulateProvider) { p.Resources = ptr([]Device{}) }), 0},
-		{"devices", storage(func(p *PopulateProvider) { p.Resources = ptr([]Device{{"CUSTOM_PORT", "a", ""}}) }), 1},
+		{"the same inventories", storage(func(p *PopulateProvider) { p.Inventories = new(invs(disk)) }), 0},
+		{"other inventories", storage(func(p *PopulateProvider) { p.Inventories = new(invs(disk, inv("VCPU", 1))) }), 1},
+		{"the same traits", storage(func(p *PopulateProvider) { p.Traits = new([]string{sharingTrait}) }), 0},
+		{"no traits", storage(func(p *PopulateProvider) { p.Traits = new([]string{}) }), 1},
+		{"the same aggregates", storage(func(p *PopulateProvider) { p.Aggregates = new([]UUID{testUUID(201)}) }), 0},
+		{"other aggregates", storage(func(p *PopulateProvider) { p.Aggregates = new([]UUID{testUUID(202), testUUID(201)}) }), 1},
+		{"no devices, as before", storage(func(p *PopulateProvider) { p.Resources = new([]Device{}) }), 0},
+		{"devices", storage(func(p *PopulateProvider) { p.Resources = new([]Device{{"CUSTOM_PORT", "a", ""}}) }), 1},
 		{"all at once", storage(func(p *PopulateProvider) {
-			p.Inventories, p.Traits = ptr(invs(disk, inv("VCPU", 1))), ptr([]string{"CUSTOM_RACK"})
-			p.Aggregates, p.Resources = ptr([]UUID{}), ptr([]Device{{"CUSTOM_PORT", "a", ""}})
+			p.Inventories, p.Traits = new(invs(disk, inv("VCPU", 1))), new([]string{"CUSTOM_RACK"})
+			p.Aggregates, p.Resources = new([]UUID{}), new([]Device{{"CUSTOM_PORT", "a", ""}})
 		}), 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -109,7 +109,7 @@ func TestGenerationsOfRecreatedProviders(t *testing.T) {
 		"traits":      {ChangeTraits{Set, ByName("nic"), []string{"CUSTOM_FREE"}}, had + 1},
 		"aggregates":  {ChangeAggregates{Mode: Set, Provider: ByName("nic"), Aggregates: []UUID{testUUID(202)}}, had + 1},
 		"devices":     {devices(Set, "nic", Device{"VGPU", "a", ""}), had + 1},
-		"populate":    {populate(nodeByUUID(4, "nic", "").with(func(p *PopulateProvider) { p.Traits = ptr([]string{"CUSTOM_FREE"}) })), had + 1},
+		"populate":    {populate(nodeByUUID(4, "nic", "").with(func(p *PopulateProvider) { p.Traits = new([]string{"CUSTOM_FREE"}) })), had + 1},
 		"a reshape":   {reshape(reshapeList(newInventories("nic", inv("VCPU", 1)))), had + 2}, // a reshape increments twice
 		"raised less": {RaiseGenerations{Providers: []Generation{{testUUID(4), 1}}}, had + 1},
 		"raised more": {RaiseGenerations{Providers: []Generation{{testUUID(4), had + 50}}}, had + 50},

@@ -210,7 +210,7 @@ func (r *script) populateOf(lines []string) (Op, error) {
 			p.Parent, words = ByName(words[1]), words[2:]
 		}
 		if has {
-			p.Traits = ptr(strings.Fields(strings.Trim(traits, "}")))
+			p.Traits = new(strings.Fields(strings.Trim(traits, "}")))
 		}
 		if len(words) > 0 {
 			list, err := inventoriesOf(words)

@@ -8,7 +8,7 @@ import (
 // describedJob returns a state in which the claim job has a lease and a process.
 func describedJob(t *testing.T, rules Rules) *State {
 	t.Helper()
-	return mustApply(t, sample(t).WithRules(rules), append(leasedJob(), SetDetails{Consumer: job, Details: Details{PID: 7}})...)
+	return mustApply(t, sample(t).WithRules(rules), append(leasedJob(), SetDetails{Consumer: job, PID: 7})...)
 }
 
 func TestStoppingJobs(t *testing.T) {
@@ -41,7 +41,7 @@ func TestStoppingJobs(t *testing.T) {
 func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
 	other := UUID{9}
 	s := mustApply(t, describedJob(t, RulesSeventh), Claim{[]ConsumerClaim{{Consumer: other, Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}},
-		SetHold{Consumer: other, Lease: 60}, SetDetails{Consumer: other, Details: Details{PID: 8}})
+		SetHold{Consumer: other, Lease: 60}, SetDetails{Consumer: other, PID: 8})
 	s = mustApply(t, s, Release{[]UUID{job, other}})
 	all := slices.Collect(s.Stopping())[0].Allocations
 	got := slices.Collect(mustApply(t, s, endTrain(JobCanceled)).Stopping())
@@ -58,7 +58,7 @@ func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
 
 func TestStoppingJobsOccupyAllThatWasReleased(t *testing.T) {
 	s := mustApply(t, sample(t).WithRules(RulesNewest), claimOp(absent, alloc("numa1", "VCPU", 3), alloc("host", "MEMORY_MB", 64)),
-		lease(absent, 30), SetDetails{Consumer: job, Details: Details{PID: 7}})
+		lease(absent, 30), SetDetails{Consumer: job, PID: 7})
 	s = mustApply(t, s, claimOp(110, alloc("numa1", "VCPU", 1)), Release{[]UUID{job, testUUID(guest)}}, claimOp(tunnel, alloc("numa0", "VCPU", 1)))
 	got := map[string]int64{}
 	for r := range s.Stopping() {

@@ -11,7 +11,7 @@ func TestCancellationKeepsItsReleasedPhrases(t *testing.T) {
 	if got := CanceledMessage("ann"); got != released {
 		t.Errorf("the message is %q, want %q", got, released)
 	}
-	job := &tree.Job{JobSpec: tree.JobSpec{User: "ann"}, State: tree.JobCanceled, Reason: ReasonOfMessage(released)}
+	job := &tree.Job{User: "ann", State: tree.JobCanceled, Reason: ReasonOfMessage(released)}
 	if !IsCanceledReason(job.Reason) || !new(tree.State).CanceledByOwner(job) {
 		t.Errorf("the reason is %q, want one that counts as a cancellation by the job's owner", job.Reason)
 	}

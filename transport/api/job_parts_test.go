@@ -19,7 +19,7 @@ func TestPartIsGoneOnlyWhenItCannotRun(t *testing.T) {
 		l.apply(tree.StartJob{Job: spec, Consumer: submittedClaim(n)})
 	}
 	l.expire(submittedClaim(1))
-	l.apply(tree.SetHold{Consumer: submittedClaim(2), Lease: 30, For: 1000e6}, tree.SetHoldTerms{Consumer: submittedClaim(2), HoldTerms: tree.HoldTerms{Grace: 500}})
+	l.apply(tree.SetHold{Consumer: submittedClaim(2), Lease: 30, For: 1000e6}, tree.SetHoldTerms{Consumer: submittedClaim(2), Grace: 500})
 	l.want(200, "olga", "POST /v1/jobs/cancel", `{"jobs": ["00000002", "00000003"], "requeue": true}`)
 	l.apply(tree.Release{Consumers: []tree.UUID{submittedClaim(2), submittedClaim(3)}})
 

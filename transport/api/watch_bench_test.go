@@ -53,7 +53,7 @@ func BenchmarkWatch(b *testing.B) {
 			}
 			for i := range n {
 				propose(i, tree.CreateProvider{UUID: host(i), Name: fmt.Sprintf("host-%d", i)},
-					tree.PutInventories{Provider: tree.Ref{UUID: host(i)}, Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 1 << 30, MinUnit: 1, MaxUnit: 1 << 30, StepSize: 1, Ratio: tree.One}}}})
+					tree.PutInventories{Provider: tree.Ref{UUID: host(i)}, Inventories: []tree.InventoryOf{{Class: "VCPU", Total: 1 << 30, MinUnit: 1, MaxUnit: 1 << 30, StepSize: 1, Ratio: tree.One}}})
 			}
 			ctx, leave := context.WithCancel(b.Context())
 			defer leave()

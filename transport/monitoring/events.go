@@ -162,8 +162,7 @@ func addOutcome(err error, successes prometheus.Counter, failures *prometheus.Co
 		return
 	}
 	code := cluster.CodeInternal
-	var e *cluster.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*cluster.Error](err); ok {
 		code = e.Code
 	}
 	failures.WithLabelValues(string(code)).Inc()

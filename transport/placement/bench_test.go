@@ -39,7 +39,7 @@ func benchNode(b testing.TB, nested bool) (http.Handler, *storetest.Node) {
 	of := func(classes ...string) *[]tree.InventoryOf {
 		var list []tree.InventoryOf
 		for _, class := range classes {
-			list = append(list, tree.InventoryOf{Class: class, Inventory: tree.Inventory{Total: 1000, MinUnit: 1, MaxUnit: 1000, StepSize: 1, Ratio: tree.One}})
+			list = append(list, tree.InventoryOf{Class: class, Total: 1000, MinUnit: 1, MaxUnit: 1000, StepSize: 1, Ratio: tree.One})
 		}
 		return &list
 	}

@@ -51,7 +51,7 @@ func (c *call) compressed(body []byte) []byte {
 // weight.
 func acceptsGzip(h http.Header) bool {
 	accepted := false
-	for _, entry := range strings.Split(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
+	for entry := range strings.SplitSeq(strings.Join(h.Values("Accept-Encoding"), ","), ",") {
 		name, parameters, _ := strings.Cut(entry, ";")
 		q := 1.0
 		if _, text, ok := strings.Cut(strings.ReplaceAll(parameters, " ", ""), "q="); ok {

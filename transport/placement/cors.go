@@ -40,7 +40,7 @@ func (o corsPolicy) allowPreflight(c *call) {
 		return
 	}
 	var names []string
-	for _, name := range strings.Split(strings.Join(c.r.Header.Values("Access-Control-Request-Headers"), ","), ",") {
+	for name := range strings.SplitSeq(strings.Join(c.r.Header.Values("Access-Control-Request-Headers"), ","), ",") {
 		if name = strings.TrimSpace(name); name == "" {
 			continue
 		}

@@ -18,7 +18,7 @@ func TestWritesClearHolds(t *testing.T) {
 	url := serve(t, node, Config{Policy: legacyPolicy(t)})
 	provider, _ := tree.ParseUUID(uuid1)
 	consumer, _ := tree.ParseUUID(uuid3)
-	inventory := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One}}}
+	inventory := []tree.InventoryOf{{Class: "VCPU", Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One}}
 	claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Project: "p", User: "u", Allocations: []tree.AllocationOf{
 		{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 1},
 	}}}}
@@ -72,7 +72,7 @@ func TestOnlyAnUnchangedLeaseOutlastsAWrite(t *testing.T) {
 	url := serve(t, node, Config{Policy: legacyPolicy(t)})
 	var inventories []tree.InventoryOf
 	for _, class := range []string{"VCPU", "DISK_GB", "MEMORY_MB"} {
-		inventories = append(inventories, tree.InventoryOf{Class: class, Inventory: tree.Inventory{Total: 16, MinUnit: 1, MaxUnit: 16, StepSize: 1, Ratio: tree.One}})
+		inventories = append(inventories, tree.InventoryOf{Class: class, Total: 16, MinUnit: 1, MaxUnit: 16, StepSize: 1, Ratio: tree.One})
 	}
 	propose(t, node, tree.Populate{Providers: []tree.PopulateProvider{
 		{NewUUID: id(uuid1), Name: "a", Inventories: &inventories}, {NewUUID: id(uuid2), Name: "b", Inventories: &inventories},
@@ -145,7 +145,7 @@ func TestWriteOfSeveralClaimsClearsEveryHold(t *testing.T) {
 	node := storetest.New()
 	url := serve(t, node, Config{Policy: legacyPolicy(t)})
 	provider, _ := tree.ParseUUID(uuid1)
-	inventory := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}}
+	inventory := []tree.InventoryOf{{Class: "VCPU", Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}
 	propose(t, node, tree.Populate{Providers: []tree.PopulateProvider{{NewUUID: provider, Name: "a", Inventories: &inventory}}})
 	consumers := []tree.UUID{{1}, {2}, {3}}
 	for _, path := range []string{"/allocations", "/reshaper"} {

@@ -13,7 +13,7 @@ func TestClaimWithoutOwnerCanBeWrittenBack(t *testing.T) {
 	url := serve(t, node, Config{Policy: legacyPolicy(t)})
 	provider, _ := tree.ParseUUID(uuid1)
 	consumer, _ := tree.ParseUUID(uuid3)
-	inventory := []tree.InventoryOf{{Class: "VCPU", Inventory: tree.Inventory{Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One}}}
+	inventory := []tree.InventoryOf{{Class: "VCPU", Total: 4, MinUnit: 1, MaxUnit: 4, StepSize: 1, Ratio: tree.One}}
 	propose(t, node, tree.Populate{Providers: []tree.PopulateProvider{{NewUUID: provider, Name: "a", Inventories: &inventory}}})
 	propose(t, node, tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Allocations: []tree.AllocationOf{
 		{Provider: tree.ByUUID(provider), Class: "VCPU", Amount: 1},

@@ -18,8 +18,8 @@ func Explain(s *tree.State, r *candidates.Request, add Details) (*wire.Explanati
 		return nil, err
 	}
 	out := &wire.Explanation{
-		State: wire.State{Revision: s.Revision()},
-		Trees: int64(explanation.Trees), Providers: int64(explanation.Providers), Found: int64(explanation.Found), Elsewhere: int64(explanation.Elsewhere), Apart: int64(explanation.Apart), Cut: explanation.GaveUp,
+		Revision: s.Revision(),
+		Trees:    int64(explanation.Trees), Providers: int64(explanation.Providers), Found: int64(explanation.Found), Elsewhere: int64(explanation.Elsewhere), Apart: int64(explanation.Apart), Cut: explanation.GaveUp,
 		Taken: int64(explanation.Taken), OutOfService: int64(explanation.OutOfService), Never: int64(explanation.Never),
 		Conditions: []wire.Condition{}, Nearest: []wire.Miss{},
 	}

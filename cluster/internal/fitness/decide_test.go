@@ -3,8 +3,6 @@ package fitness
 import (
 	"testing"
 	"time"
-
-	"github.com/treenode/treenode/cluster/peer"
 )
 
 func TestDecide(t *testing.T) {
@@ -29,7 +27,7 @@ func TestDecide(t *testing.T) {
 		return func(o *observation) {
 			o.voters, o.followers = voters, nil
 			for range responding {
-				o.followers = append(o.followers, follower{Hello: peer.Hello{Term: 7, Last: 100, DelayMicros: 1000}})
+				o.followers = append(o.followers, follower{Term: 7, Last: 100, DelayMicros: 1000})
 			}
 		}
 	}

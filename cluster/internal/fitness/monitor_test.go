@@ -12,7 +12,7 @@ import (
 // If restarted followers seemed fast, a leader whose disk is as slow as theirs would resign.
 func TestDescribeReportsSlowDiskFromFirstWrite(t *testing.T) {
 	const flush = 200 * time.Millisecond
-	m := &Monitor{Config: Config{Flushes: new(disk.Flushes)}}
+	m := &Monitor{Flushes: new(disk.Flushes)}
 	observe := m.Flushes.Observe(nil)
 	for writes := 1; writes <= 5; writes++ {
 		observe(logstore.OpStoreLogs, flush)

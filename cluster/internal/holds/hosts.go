@@ -125,7 +125,7 @@ func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence
 			if h.intervalSeconds == 0 {
 				delete(t.hosts, provider)
 			} else {
-				updates = append(updates, tree.PulseOf{Provider: provider, Pulse: tree.Pulse{Every: h.intervalSeconds}})
+				updates = append(updates, tree.PulseOf{Provider: provider, Every: h.intervalSeconds})
 			}
 		}
 	}

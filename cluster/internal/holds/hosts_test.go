@@ -150,7 +150,7 @@ func TestRemovedHostHoldsUpNoOther(t *testing.T) {
 	host := w.addHost(1)
 	term.recordHeartbeats([]Beat{{id(2), 10}, {host, 10}})
 	got, _ := term.hostChanges(w.view.Tree, w.now())
-	if want := (tree.PulseOf{Provider: host, Pulse: tree.Pulse{Every: 10}}); len(got) != 1 || got[0] != want {
+	if want := (tree.PulseOf{Provider: host, Every: 10}); len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want only %+v", got, want)
 	}
 }
@@ -158,7 +158,7 @@ func TestRemovedHostHoldsUpNoOther(t *testing.T) {
 // A leader that has stalled has yet to process the heartbeats that arrived meanwhile.
 func TestStalledLeaderTakesNoHostOutOfService(t *testing.T) {
 	w, term := newTestCluster(t), newTerm(t.Context())
-	w.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: w.addHost(1), Pulse: tree.Pulse{Every: 10}}}})
+	w.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: w.addHost(1), Every: 10}}})
 	term.hostChanges(w.view.Tree, w.now())
 	term.clock.elapsed += time.Minute
 	for want, responsive := range []bool{false, true} {

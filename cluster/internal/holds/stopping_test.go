@@ -25,7 +25,7 @@ func TestReleasedJobCountsAsStoppedOneLeaseAfterItsLastRenewal(t *testing.T) {
 		apply(tree.CreateProvider{UUID: id(1), Name: "host"},
 			tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: inventory}}},
 			tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id(2), Allocations: []tree.AllocationOf{{Provider: tree.ByName("host"), Class: "VCPU", Amount: 1}}}}},
-			tree.SetHold{Consumer: id(2), Lease: 30}, tree.SetDetails{Consumer: id(2), Details: tree.Details{PID: 7}})
+			tree.SetHold{Consumer: id(2), Lease: 30}, tree.SetDetails{Consumer: id(2), PID: 7})
 		for seconds := range 32 {
 			if seconds == 20 {
 				apply(tree.Release{Consumers: []tree.UUID{id(2)}})
@@ -50,7 +50,7 @@ func TestJobThatIsReleasedAtOnceGetsAWholeLeaseToStop(t *testing.T) {
 		w.elect(a)
 		time.Sleep(time.Minute + scanInterval/2)
 		job := w.hold(leasedHold(1, 10))
-		w.apply(tree.SetDetails{Consumer: job, Details: tree.Details{PID: 7}})
+		w.apply(tree.SetDetails{Consumer: job, PID: 7})
 		w.apply(tree.Release{Consumers: []tree.UUID{job}})
 		for _, step := range []struct {
 			wait time.Duration

@@ -22,7 +22,7 @@ var (
 
 // fullFarm returns the operations that create two GPUs, and give both to a job of ann.
 func fullFarm() []tree.Op {
-	one := []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}
+	one := []tree.InventoryOf{{Class: "PGPU", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}
 	claim := tree.ConsumerClaim{Consumer: annsJob, Project: "lab", User: "ann"}
 	var ops []tree.Op
 	for _, id := range []tree.UUID{gpuA, gpuB} {

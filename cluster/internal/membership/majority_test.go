@@ -14,7 +14,6 @@ import (
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/internal/replacement"
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -155,7 +154,7 @@ func TestNoticeForAnotherServerIsRejected(t *testing.T) {
 	t.Parallel()
 	_, m := newLeader(t, "n1")
 	for _, op := range []string{"removed", "demoted"} {
-		if err := m.handleAdmin(t.Context(), adminRequest{Admin: roster.Admin{Op: op, ID: "n1@former"}}); errs.CodeIn(err) != errs.Invalid {
+		if err := m.handleAdmin(t.Context(), adminRequest{Op: op, ID: "n1@former"}); errs.CodeIn(err) != errs.Invalid {
 			t.Errorf("%s: got %v, want the code %s", op, err, errs.Invalid)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 	"github.com/treenode/treenode/cluster/errs"
 	"github.com/treenode/treenode/cluster/peer"
-	"github.com/treenode/treenode/cluster/roster"
 	"github.com/treenode/treenode/fsm"
 )
 
@@ -25,7 +24,7 @@ func (m *Membership) AddMember(ctx context.Context, raftID, addr string, voter b
 }
 
 func (m *Membership) addMember(ctx context.Context, j joinRequest) error {
-	forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, adminRequest{Admin: roster.Admin{Op: "add"}, Join: &j})
+	forwarded, err := m.forwardToLeader(ctx, peer.VerbAdmin, adminRequest{Op: "add", Join: &j})
 	if forwarded {
 		return err
 	}

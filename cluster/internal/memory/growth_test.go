@@ -59,7 +59,7 @@ func txnOf(ops ...tree.Op) tree.Txn { return tree.Txn{Ops: ops} }
 
 func inventories(total int64, classes ...string) (all []tree.InventoryOf) {
 	for _, class := range classes {
-		all = append(all, tree.InventoryOf{Class: class, Inventory: tree.Inventory{Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One}})
+		all = append(all, tree.InventoryOf{Class: class, Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One})
 	}
 	return all
 }
@@ -124,7 +124,7 @@ func TestExempt(t *testing.T) {
 			"a device":                  txnOf(tree.ChangeResources{Provider: host, Devices: []tree.Device{{Class: "PGPU", Identifier: "0"}}}),
 			"an inventory":              txnOf(tree.PutInventories{Provider: host, Inventories: inventories(1, "DISK_GB")}),
 			"a name":                    txnOf(nameOf(0)),
-			"details":                   txnOf(tree.SetDetails{Consumer: uuidOf(0), Details: tree.Details{Host: "a"}}),
+			"details":                   txnOf(tree.SetDetails{Consumer: uuidOf(0), Host: "a"}),
 			"a job":                     txnOf(tree.SubmitJob{Job: tree.JobSpec{ID: 1}}),
 			"a permanent claim":         txnOf(claimOf("VCPU", 1)),
 			"a timed claim":             txnOf(claimOf("VCPU", 1), tree.SetHold{Consumer: uuidOf(1), For: 60e6}),
@@ -146,7 +146,7 @@ func TestHandOverWithLongerDetails(t *testing.T) {
 	s := apply(t, newState(t).WithRules(tree.RulesSixth), claimOf("VCPU", 1), leaseOf(1))
 	handOver := tree.HandOver{Consumer: uuidOf(1), From: s.HolderOf(uuidOf(1)), To: 1 << 40}
 	for consumer, want := range []bool{false, true} {
-		txn := txnOf(handOver, tree.SetDetails{Consumer: uuidOf(consumer), Details: tree.Details{Host: "machine"}})
+		txn := txnOf(handOver, tree.SetDetails{Consumer: uuidOf(consumer), Host: "machine"})
 		apply(t, s, txn.Ops...) // a rejected transaction would pass in any case
 		if got := new(Guard).Exempt(s, 2, txn); got != want {
 			t.Errorf("with the details of consumer %d: Exempt() = %v, want %v", consumer, got, want)

@@ -25,7 +25,7 @@ func TestClaimsInFindsAllClaims(t *testing.T) {
 
 // A leader without a queue cannot check reservations. It passes only a retry, which may be in the log already.
 func TestOnlyRetryPassesWithoutQueue(t *testing.T) {
-	pr := &Proposer{Config: Config{Replica: replayingReplica{}}}
+	pr := &Proposer{Replica: replayingReplica{}}
 	claim := tree.Claim{Consumers: []tree.ConsumerClaim{{Allocations: make([]tree.AllocationOf, 1)}}}
 	cmd := fsm.Command{RequestID: tree.UUID{0: 1, 6: 0x70, 8: 0x80}, Txn: tree.Txn{Ops: []tree.Op{claim}}}
 	pr.admitted.put(sha256.Sum256([]byte("retry")), struct{}{})

@@ -36,7 +36,7 @@ func (newestGate) Level() int { return fsm.Level }
 // The API recovers from a panic, so memory that stayed reserved would in the end make the node reject all writes.
 func TestPanicReleasesMemory(t *testing.T) {
 	for failures := range 2 {
-		pr := &Proposer{Config: Config{Replica: &panickingReplica{failures: failures}, Gate: newestGate{}, Timeout: time.Minute}}
+		pr := &Proposer{Replica: &panickingReplica{failures: failures}, Gate: newestGate{}, Timeout: time.Minute}
 		pr.normalBudget.limit = HeldBytesMax
 		func() {
 			defer func() {

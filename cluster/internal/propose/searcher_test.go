@@ -46,7 +46,7 @@ func searchPoolFor(t *testing.T, s *searcher, req *chooseRequest, consumers int)
 	ops := []tree.Op{tree.CreateProvider{UUID: tree.UUID{1}, Name: "pool"}}
 	for i := range byte(10) {
 		name := fmt.Sprint("id-", i)
-		one := tree.InventoryOf{Class: "IPV4_ADDRESS", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}
+		one := tree.InventoryOf{Class: "IPV4_ADDRESS", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
 		ops = append(ops,
 			tree.CreateProvider{UUID: tree.UUID{2, i}, Name: name, Parent: tree.ByName("pool")},
 			tree.SetInventories{Provider: tree.ByName(name), Inventories: []tree.InventoryOf{one}})

@@ -96,7 +96,7 @@ func TestOnlyActiveLeaderSendsCommitNotices(t *testing.T) {
 				transport.Resign(term)
 			}
 			var f Followers
-			transport.sendCommitNotices(&f, to, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}, 1)
+			transport.sendCommitNotices(&f, to, &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: term}, 1)
 			if _, responded := f.Of(term, to.ID); responded != (state == "leading") {
 				t.Errorf("%s: the follower responded: %v, want %v", state, responded, !responded)
 			}

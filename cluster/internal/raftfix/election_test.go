@@ -173,7 +173,7 @@ func TestResignedLeaderWaitsInLaterTerms(t *testing.T) {
 		c.transports[old].Resign(term)
 		voter := groupAddresses[(old+1)%3]
 		start := time.Now()
-		request := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term + 2}
+		request := &raft.RequestPreVoteRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: term + 2}
 		if err := c.transports[old].RequestPreVote(raft.ServerID(voter[:1]), raft.ServerAddress(voter), request, new(raft.RequestPreVoteResponse)); err != nil {
 			t.Fatal(err)
 		}

@@ -47,7 +47,7 @@ func TestPipelineClosesAfterFinalResponse(t *testing.T) {
 				for {
 					_, err := pipeline.AppendEntries(&raft.AppendEntriesRequest{
 						Term: 1, Entries: []*raft.Log{{Index: 1, Term: 1}},
-						RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr())},
+						ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("leader"), Addr: []byte(leader.LocalAddr()),
 					}, &raft.AppendEntriesResponse{})
 					if err != nil {
 						ended <- err

@@ -82,15 +82,13 @@ func WithDeadline(ctx context.Context, timeout time.Duration) (_ context.Context
 
 // CallError converts a failed call to the leader into the command's outcome.
 func CallError(err error) *errs.Error {
-	var callErr *peer.CallError
-	if errors.As(err, &callErr) {
+	if callErr, ok := errors.AsType[*peer.CallError](err); ok {
 		if !callErr.Sent {
 			return errs.New(errs.NoLeader, err, "the leader can't be reached")
 		}
 		return errs.New(errs.OutcomeUnknown, err, "the leader did not answer")
 	}
-	var peerErr *peer.Error
-	if errors.As(err, &peerErr) {
+	if peerErr, ok := errors.AsType[*peer.Error](err); ok {
 		switch peerErr.Code {
 		case peer.CodeNotLeader, peer.CodeNotReady, peer.CodeOtherCluster:
 			return errs.New(errs.NoLeader, err, "the node that received the request is no longer the leader")

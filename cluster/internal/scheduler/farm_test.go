@@ -61,7 +61,7 @@ func newFarm(t testing.TB, machines, gpus int) *farm {
 }
 
 func inventory(class string, total int64) []tree.InventoryOf {
-	return []tree.InventoryOf{{Class: class, Inventory: tree.Inventory{Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One}}}
+	return []tree.InventoryOf{{Class: class, Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One}}
 }
 
 func (f *farm) apply(ops ...tree.Op) {

@@ -29,7 +29,7 @@ func TestExtensionOfBackfillIsRejectedOnlyIfItDelays(t *testing.T) {
 				(&visitor{rig: r, user: "other", gpus: 3, lasts: c.other}).want(true, "on an idle machine")
 				job := &visitor{rig: r, user: "ann", gpus: 1, lasts: 2 * time.Hour}
 				job.want(true, "on the last GPU")
-				r.apply(tree.SetHoldTerms{Consumer: job.consumer, HoldTerms: tree.HoldTerms{Backfill: true}})
+				r.apply(tree.SetHoldTerms{Consumer: job.consumer, Backfill: true})
 				for _, gpus := range c.queued {
 					(&visitor{rig: r, user: "bob", gpus: gpus, lasts: 8 * time.Hour}).want(false, "on a full machine")
 				}

@@ -57,7 +57,7 @@ func TestRefusalOfAnotherJobKeepsReservation(t *testing.T) {
 func (r *rig) startJob(kind jobid.Kind, id string, index int) tree.UUID {
 	consumer, _ := tree.ParseUUID(kind.Mark(jobid.Consumer(id, "")))
 	r.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: consumer, Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(gpuUUID(index)), Class: gpu.Class, Amount: 1}}}}},
-		tree.SetHold{Consumer: consumer, Lease: 30}, tree.SetDetails{Consumer: consumer, Details: tree.Details{PID: 7}})
+		tree.SetHold{Consumer: consumer, Lease: 30}, tree.SetDetails{Consumer: consumer, PID: 7})
 	return consumer
 }
 

@@ -142,8 +142,8 @@ func TestReportAdmitsNothingButTheJobsClaim(t *testing.T) {
 			"without a lease":      {claimOf(job, 0), tree.SetHold{Consumer: job, For: time.Hour.Microseconds()}},
 			"with a second claim":  {claimOf(job, 0), lease(job), claimOf(other, 2)},
 			"with two consumers":   {both, lease(job)},
-			"of the job's login":   {claimOf(other, 0), lease(other), tree.SetDetails{Consumer: other, Details: tree.Details{PID: 3, Login: "cyd"}}},
-			"of a process, no job": {claimOf(process, 1), lease(process), tree.SetDetails{Consumer: process, Details: tree.Details{PID: 2, Login: "dan"}}},
+			"of the job's login":   {claimOf(other, 0), lease(other), tree.SetDetails{Consumer: other, PID: 3, Login: "cyd"}},
+			"of a process, no job": {claimOf(process, 1), lease(process), tree.SetDetails{Consumer: process, PID: 2, Login: "dan"}},
 		} {
 			if rejected, err := ann.queue.Admit(t.Context(), tree.Txn{Ops: ops}, false); rejected == nil || err != nil {
 				t.Errorf("a claim %s: got %v, %v; want a rejection", name, rejected, err)

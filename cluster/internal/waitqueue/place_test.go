@@ -42,10 +42,10 @@ func newRig(t *testing.T) *rig {
 	r.view.Store(m.View())
 	r.elect()
 	r.apply(tree.CreateProvider{UUID: tree.UUID{2}, Name: "host"}, tree.ChangeTraits{Provider: tree.ByName("host"), Traits: []string{"COMPUTE_NODE"}},
-		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Pulse: tree.Pulse{Every: 20}}}})
+		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Every: 20}}})
 	for i := range 4 {
 		r.apply(tree.CreateProvider{UUID: gpuUUID(i), Name: fmt.Sprint("gpu", i), Parent: tree.ByName("host")},
-			tree.SetInventories{Provider: tree.ByUUID(gpuUUID(i)), Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}})
+			tree.SetInventories{Provider: tree.ByUUID(gpuUUID(i)), Inventories: []tree.InventoryOf{{Class: "PGPU", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}})
 	}
 	return r
 }
@@ -327,7 +327,7 @@ func TestMeasurementDoesNotEndNewRefusal(t *testing.T) {
 	for _, every := range []uint32{1, 5, 6, 60} {
 		synctest.Test(t, func(t *testing.T) {
 			holder, ann, _ := line(t, 4, 1)
-			ann.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Pulse: tree.Pulse{Every: every}}}})
+			ann.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Every: every}}})
 			holder.release()
 			ann.want(true, "after the release")
 			device := ann.refuse()
@@ -466,7 +466,7 @@ func TestOldTicketKeepsPlaceAfterRefusalToNewLeader(t *testing.T) {
 func TestRefusedCPUsAreOfferedOnceTheirJobHasResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		cpus := tree.InventoryOf{Class: "VCPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}
+		cpus := tree.InventoryOf{Class: "VCPU", Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}
 		r.apply(tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{cpus}})
 		ann := &visitor{rig: r, user: "ann", cpus: 5, lasts: time.Hour}
 		bob := &visitor{rig: r, user: "bob", cpus: 5}

@@ -102,7 +102,7 @@ func TestOnlyOccupiedAllocationsSkipTheQueue(t *testing.T) {
 			{Provider: tree.ByName("gpu0"), Class: "PGPU"}, {Provider: tree.ByName("gpu1"), Class: "PGPU"}, {Provider: tree.ByName("gpu2"), Class: "PGPU"},
 		}}
 		claim, lease := tree.Claim{Consumers: []tree.ConsumerClaim{own}}, tree.SetHold{Consumer: job, Lease: 30}
-		process := tree.SetDetails{Consumer: job, Details: tree.Details{PID: 1, Login: "cyd"}}
+		process := tree.SetDetails{Consumer: job, PID: 1, Login: "cyd"}
 		existing := tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: holder.consumer, Allocations: own.Allocations}}}
 		for name, c := range map[string]struct {
 			ops  []tree.Op

@@ -18,7 +18,7 @@ func TestArrivalsAfterTimeIsSetBack(t *testing.T) {
 	q := New(Config{View: fsm.New(nil).View, Now: func() tree.Time { return now }})
 	var waiting []*waitingClaim
 	for _, now = range []tree.Time{corrected - 1e6, wrong, wrong + 1e6, wrong + 2e6, corrected} {
-		w, err := q.add(&call{Request: Request{Claim: scheduler.NewClaim(&candidates.Choice{})}})
+		w, err := q.add(&call{Claim: scheduler.NewClaim(&candidates.Choice{})})
 		if err != nil {
 			t.Fatal(err)
 		}

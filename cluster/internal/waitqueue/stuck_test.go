@@ -16,7 +16,7 @@ func TestNoClaimWaitsForAStuckJob(t *testing.T) {
 		r := newRig(t)
 		stuck := &visitor{rig: r, user: "stuck", gpus: 3, lasts: lasts}
 		stuck.want(true, "on an idle machine")
-		r.apply(tree.SetHoldTerms{Consumer: stuck.consumer, HoldTerms: tree.HoldTerms{Grace: uint32(grace.Seconds())}})
+		r.apply(tree.SetHoldTerms{Consumer: stuck.consumer, Grace: uint32(grace.Seconds())})
 		end := clusterNow() + tree.Time((lasts + grace).Microseconds())
 		ann := &visitor{rig: r, user: "ann", gpus: 4}
 		stay(lasts+grace-10*time.Second, ann)
@@ -38,7 +38,7 @@ func TestNoClaimWaitsForAStuckJob(t *testing.T) {
 		for i := 4; i < 8; i++ {
 			gpu := tree.ByUUID(gpuUUID(i))
 			ops = append(ops, tree.CreateProvider{UUID: gpuUUID(i), Name: fmt.Sprint("gpu", i), Parent: second},
-				tree.SetInventories{Provider: gpu, Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}}})
+				tree.SetInventories{Provider: gpu, Inventories: []tree.InventoryOf{{Class: "PGPU", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}})
 			busy.Allocations = append(busy.Allocations, tree.AllocationOf{Provider: gpu, Class: "PGPU", Amount: 1})
 		}
 		r.apply(append(ops, tree.Claim{Consumers: []tree.ConsumerClaim{busy}}, tree.SetHold{Consumer: busy.Consumer, For: time.Hour.Microseconds()})...)

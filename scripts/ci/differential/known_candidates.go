@@ -257,7 +257,7 @@ func requestedAmounts(query url.Values) string {
 			continue
 		}
 		group := map[string]int{}
-		for _, pair := range strings.Split(values[len(values)-1], ",") {
+		for pair := range strings.SplitSeq(values[len(values)-1], ",") {
 			class, amount, _ := strings.Cut(pair, ":")
 			n, err := strconv.Atoi(strings.TrimSpace(amount))
 			if err != nil {
@@ -275,7 +275,7 @@ func requestedAmounts(query url.Values) string {
 // requiresAny reports whether a group requires a trait or an aggregate.
 func (d candidateDifference) requiresAny(suffix string) bool {
 	for _, value := range append(slices.Clone(d.query["required"+suffix]), d.query["member_of"+suffix]...) {
-		for _, name := range strings.Split(value, ",") {
+		for name := range strings.SplitSeq(value, ",") {
 			if strings.HasPrefix(value, "!in:") {
 				break
 			}
@@ -303,7 +303,7 @@ func (d candidateDifference) sharesClass() bool {
 		if name == "resources" || !strings.HasPrefix(name, "resources") {
 			continue
 		}
-		for _, pair := range strings.Split(d.query.Get(name), ",") {
+		for pair := range strings.SplitSeq(d.query.Get(name), ",") {
 			class, _, _ := strings.Cut(pair, ":")
 			if strings.Contains(","+d.query.Get("resources"), ","+class+":") {
 				return true

@@ -71,8 +71,7 @@ func main() {
 	if err := compare(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "differential:", err)
 		code = 2
-		var c exitError
-		if errors.As(err, &c) {
+		if c, ok := errors.AsType[exitError](err); ok {
 			code = c.code
 		}
 	}

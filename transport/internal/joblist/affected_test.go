@@ -22,7 +22,7 @@ func TestAffectedBy(t *testing.T) {
 	host := tree.ByName("host")
 	s := apply(tree.New().WithRules(tree.RulesNewest),
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "host"},
-		tree.SetInventories{Provider: host, Inventories: []tree.InventoryOf{{Class: "PGPU", Inventory: tree.Inventory{Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}}},
+		tree.SetInventories{Provider: host, Inventories: []tree.InventoryOf{{Class: "PGPU", Total: 8, MinUnit: 1, MaxUnit: 8, StepSize: 1, Ratio: tree.One}}},
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{2}, Project: "p", User: "ann", Allocations: []tree.AllocationOf{{Provider: host, Class: "PGPU", Amount: 2}}}}},
 		tree.SubmitJob{Job: tree.JobSpec{ID: 1, Project: "p", User: "ann"}})
 	gpus := func(n int64) tree.Op { return tree.SetUserLimit{User: tree.EveryUser, Class: "PGPU", Amount: n} }

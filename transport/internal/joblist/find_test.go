@@ -80,7 +80,7 @@ func TestQueuedWithoutRecord(t *testing.T) {
 
 func TestGroupSumsUpItsJobs(t *testing.T) {
 	job := func(took tree.Time, use tree.GPUUse) *tree.Job {
-		return &tree.Job{JobSpec: tree.JobSpec{User: "ann", Name: "sweep"}, Ended: took, GPUUse: use}
+		return &tree.Job{User: "ann", Name: "sweep", Ended: took, GPUUse: use}
 	}
 	queued := func(position int, aboveLimit bool) *cluster.QueueItem {
 		item := &cluster.QueueItem{Position: position}

@@ -15,7 +15,7 @@ func TestNumberedInventoryOfMachineIsPool(t *testing.T) {
 	f := newFarm(t)
 	f.add("host", "", "VCPU", 8, "COMPUTE_NODE")
 	f.apply(tree.PutInventories{Provider: tree.ByUUID(idOf("host")), Inventories: []tree.InventoryOf{
-		{Class: "IPV4_ADDRESS", Inventory: tree.Inventory{Total: 20, MinUnit: 1, MaxUnit: 20, StepSize: 1, Ratio: tree.One}, IDs: ranges},
+		{Class: "IPV4_ADDRESS", Total: 20, MinUnit: 1, MaxUnit: 20, StepSize: 1, Ratio: tree.One, IDs: ranges},
 	}})
 	f.claim("eva", "host", "IPV4_ADDRESS", 10)
 	pools := Build(f.state, Filter{}).Pools

@@ -51,7 +51,7 @@ func (f *farm) add(name, parent, class string, total int64, traits ...string) {
 		p.Parent = tree.ByUUID(idOf(parent))
 	}
 	if class != "" {
-		p.Inventories = &[]tree.InventoryOf{{Class: class, Inventory: tree.Inventory{Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One}}}
+		p.Inventories = &[]tree.InventoryOf{{Class: class, Total: total, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.One}}
 	}
 	f.apply(tree.Populate{Providers: []tree.PopulateProvider{p}})
 }
@@ -88,7 +88,7 @@ func newLab(t *testing.T) *farm {
 
 	f.claim("eva", "gpu-10-gpu-0", gpu.Class, 1)
 	f.claim("eva", "licences", "CUSTOM_LICENCE", 4)
-	f.apply(tree.SetDetails{Consumer: f.claim("", "gpu-2", gpu.Class, 3), Details: tree.Details{Login: "bob"}},
+	f.apply(tree.SetDetails{Consumer: f.claim("", "gpu-2", gpu.Class, 3), Login: "bob"},
 		tree.CordonProvider{Provider: tree.ByUUID(idOf("gpu-10-gpu-1")), Reason: tree.AgentReason + gpu.Process{PID: 42, User: "bob"}.UnclaimedReason()},
 		tree.CordonProvider{Provider: tree.ByUUID(idOf("gpu-10-gpu-2")), Reason: "fan broken"})
 	return f
@@ -154,7 +154,7 @@ func TestSummaryCountsOmittedHosts(t *testing.T) {
 
 func TestAddUsage(t *testing.T) {
 	f := newLab(t)
-	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("gpu-10"), Pulse: tree.Pulse{Every: 10}}}})
+	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("gpu-10"), Every: 10}}})
 	s := Build(f.state, Filter{Patterns: []string{"gpu-10"}, MaxHosts: 1})
 	s.Now = treetime.UTC(start).Add(time.Minute)
 	AddUsage(s, f.state, []cluster.Sample{

@@ -20,7 +20,7 @@ type Case struct {
 // and the response. preamble is the text before the first case.
 func ParseCases(text string) (preamble string, cases []Case, err error) {
 	preamble, rest, _ := strings.Cut(text, "=== ")
-	for _, part := range strings.Split(rest, "\n=== ") {
+	for part := range strings.SplitSeq(rest, "\n=== ") {
 		var c Case
 		var exchange string
 		c.Title, exchange, _ = strings.Cut(part, "\n")

@@ -16,7 +16,6 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/wire"
@@ -131,7 +130,7 @@ func (c *scriptedCluster) stopAll(t *testing.T, flags string) string {
 	api, err := client.New([]string{"http://cluster.invalid"}, client.WithHTTPClient(&http.Client{Transport: c}))
 	check(err)
 	defer api.Close()
-	plan, err := bulkstop.NewPlan(t.Context(), &session.Session{Conn: remote.Conn{Client: api, Cmd: cmd}, StopProgress: func() {}}, claims, grace)
+	plan, err := bulkstop.NewPlan(t.Context(), &session.Session{Client: api, Cmd: cmd, StopProgress: func() {}}, claims, grace)
 	check(err)
 	plan.Probe(claims)
 	check(plan.Cancel(t.Context(), "repair"))

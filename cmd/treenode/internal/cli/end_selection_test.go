@@ -66,7 +66,7 @@ func (e endable) ops(job wire.JobSpec) []wire.Op {
 func (e endable) isEnded(t *testing.T, c *client.Client) bool {
 	t.Helper()
 	if e.host == "" || e.expired {
-		list, err := c.Jobs(t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{e.id}}})
+		list, err := c.Jobs(t.Context(), wire.JobQuery{Jobs: []string{e.id}})
 		if err != nil || len(list.Jobs) != 1 {
 			t.Fatalf("got the jobs %+v and the error %v, want job %s", list.Jobs, err, e.id)
 		}

@@ -19,7 +19,7 @@ func TestQuestionExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, cmd := range []*cobra.Command{findcmd.NewFind(), findcmd.NewWhy(), claimNew} {
-		for _, line := range strings.Split(cmd.Example, "\n") {
+		for line := range strings.SplitSeq(cmd.Example, "\n") {
 			words := strings.Fields(line)[1:]
 			if words[0] == "claim" && !strings.HasPrefix(words[2], "--") || strings.Contains(line, "--request") {
 				continue // depends on this host's hardware or history
@@ -32,7 +32,7 @@ func TestQuestionExamples(t *testing.T) {
 		t.Errorf("%d examples", tried)
 	}
 	// Everything is on one host, although the tree is a whole rack.
-	for _, line := range strings.Split(succeed(t, n, "find", "VCPU=8,PGPU=1", "--in-one", "host", "--limit", "100"), "\n") {
+	for line := range strings.SplitSeq(succeed(t, n, "find", "VCPU=8,PGPU=1", "--in-one", "host", "--limit", "100"), "\n") {
 		words := strings.Fields(line)
 		if len(words) > 1 && words[0] == "treenode" {
 			host, _, _ := strings.Cut(words[3], ":")

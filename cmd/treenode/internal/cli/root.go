@@ -51,8 +51,7 @@ func Main(args []string, in io.Reader, out, stderr io.Writer) int {
 	root.SetOut(out)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(ctx)
-	var exit *runcmd.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*runcmd.ExitError](err); ok {
 		return exit.Code
 	}
 	err = runcmd.MapError(cmd, err)

@@ -9,8 +9,7 @@ import (
 // Brief returns err with only its message as text, if it is a client's error. The full text
 // has a prefix, a code and counters, which obscure the cause inside another sentence.
 func Brief(err error) error {
-	var failed *client.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*client.Error](err); ok {
 		return briefError{failed}
 	}
 	return err

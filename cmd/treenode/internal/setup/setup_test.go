@@ -313,7 +313,7 @@ func TestHostFileOfEarlierSetupIsNotSuccess(t *testing.T) {
 	}
 	defer agent.Close()
 	const own, stale = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
-	in := &Installation{Layout: Layout{Run: t.TempDir()}, Invitation: &Invitation{Name: "a"}}
+	in := &Installation{Run: t.TempDir(), Invitation: &Invitation{Name: "a"}}
 	check := func(host string) error {
 		if err := devicelock.Dir(in.Run).Publish(host, nil, false); err != nil {
 			t.Fatal(err)

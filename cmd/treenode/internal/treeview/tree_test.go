@@ -15,8 +15,8 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 func usage(total, reserved int64, ratio float64, used int64) wire.InventoryUsage {
 	return wire.InventoryUsage{
-		Inventory: wire.Inventory{Total: total, Reserved: reserved, AllocationRatio: ratio},
-		Used:      used, Capacity: int64(float64(total-reserved) * ratio),
+		Total: total, Reserved: reserved, AllocationRatio: ratio,
+		Used: used, Capacity: int64(float64(total-reserved) * ratio),
 	}
 }
 

@@ -107,7 +107,7 @@ func TestDetailsAreRecordedOnlyForClaimsThatRemain(t *testing.T) {
 	}})
 	var want []tree.Op
 	for _, n := range []int{2, 5, 1} {
-		op := tree.SetDetails{Consumer: claimUUID(n), OnlyNew: true, Details: tree.Details{Login: "ann"}}
+		op := tree.SetDetails{Consumer: claimUUID(n), OnlyNew: true, Login: "ann"}
 		op.Started = 5
 		want = append(want, op)
 	}

@@ -1,6 +1,9 @@
 package schema
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"maps"
+)
 
 // A shape is a schema under construction.
 type shape = map[string]any
@@ -36,12 +39,8 @@ func mapping(pattern string, schema shape, minProperties string) shape {
 // with copies a shape and adds members.
 func with(s, more shape) shape {
 	all := shape{}
-	for k, v := range s {
-		all[k] = v
-	}
-	for k, v := range more {
-		all[k] = v
-	}
+	maps.Copy(all, s)
+	maps.Copy(all, more)
 	return all
 }
 

@@ -10,8 +10,8 @@ import (
 
 func TestPrintGPUs(t *testing.T) {
 	m := &hardware.Machine{NVIDIADriver: "560.1", PCI: []hardware.PCIDevice{{Kind: hardware.NIC}, {
-		PCIFunction: hardware.PCIFunction{Vendor: 0x10de, Device: 0x20b5, Class: 0x030200}, Driver: "nvidia", IDs: []string{"gpu:GPU-a"},
-		GPU:   &hardware.GPUDevice{Location: "0000:01:00.0", Facts: gpu.Facts{Model: "A100", MemoryMiB: 81920, Index: "0", Link: 1, Unusable: "it is in MIG mode"}},
+		Vendor: 0x10de, Device: 0x20b5, Class: 0x030200, Driver: "nvidia", IDs: []string{"gpu:GPU-a"},
+		GPU:   &hardware.GPUDevice{Location: "0000:01:00.0", Model: "A100", MemoryMiB: 81920, Index: "0", Link: 1, Unusable: "it is in MIG mode"},
 		Parts: []*hardware.GPUDevice{{Location: "0000:01:00.0/mig0", Processes: []gpu.Process{{PID: 7, User: "eva", Program: "python"}}}},
 	}}}
 	const want = ` with NVIDIA's driver 560.1:

@@ -177,8 +177,7 @@ func showLocalAudit(s *session.Session, dir string, f client.AuditFilter, last i
 		records = records[max(0, len(records)-last):]
 	}
 	err := showRecords(s, records)
-	var broken *audit.BrokenError
-	if errors.As(failed, &broken) {
+	if _, ok := errors.AsType[*audit.BrokenError](failed); ok {
 		failed = &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%w: %w", errBrokenAudit, failed)}
 	}
 	return errors.Join(err, failed)

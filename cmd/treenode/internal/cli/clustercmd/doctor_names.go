@@ -67,8 +67,7 @@ func doctorHTTPClient(config *tls.Config, endpoints []string) *http.Client {
 			if first == nil {
 				first = err
 			}
-			var otherName x509.HostnameError
-			if !errors.As(err, &otherName) {
+			if _, ok := errors.AsType[x509.HostnameError](err); !ok {
 				break
 			}
 		}

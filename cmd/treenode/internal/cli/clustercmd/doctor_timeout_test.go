@@ -9,7 +9,6 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/digests"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -53,7 +52,7 @@ func TestDoctorTimeout(t *testing.T) {
 					}
 					defer c.Close()
 					start := time.Now()
-					check.run(t.Context(), &session.Session{Conn: remote.Conn{Client: c, Cmd: cmd, Addresses: []string{endpoint}}})
+					check.run(t.Context(), &session.Session{Client: c, Cmd: cmd, Addresses: []string{endpoint}})
 					if got := time.Since(start); got != want {
 						t.Errorf("gave up after %v, want %v", got, want)
 					}

@@ -39,12 +39,10 @@ func ExitCode(err error) int {
 	if err == nil {
 		return ExitOK
 	}
-	var coded *CodeError
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*CodeError](err); ok {
 		return coded.Code
 	}
-	var failed *client.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*client.Error](err); ok {
 		switch failed.Kind {
 		case wire.Rejected:
 			return ExitRejected

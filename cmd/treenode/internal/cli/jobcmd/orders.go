@@ -103,7 +103,7 @@ func reportAbandoned(ctx context.Context, s *session.Session) {
 	if len(ids) == 0 {
 		return
 	}
-	list, _ := s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: ids}})
+	list, _ := s.Jobs(ctx, wire.JobQuery{Jobs: ids})
 	var txn wire.Txn
 	ids = nil
 	for i := range list.Jobs {

@@ -71,7 +71,7 @@ func DescribeEnd(j *wire.Job) string {
 
 // findRecord returns the job with an ID if it waits outside the queue, and an *EndedError if it has ended.
 func findRecord(ctx context.Context, c *client.Client, id string) (Job, error) {
-	list, _ := c.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{id}}}) // the caller then reports an unknown ID
+	list, _ := c.Jobs(ctx, wire.JobQuery{Jobs: []string{id}}) // the caller then reports an unknown ID
 	for _, j := range list.Jobs {
 		switch {
 		case j.ID != id:

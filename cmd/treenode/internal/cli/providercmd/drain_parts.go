@@ -30,7 +30,7 @@ func (j continuedJob) String() string {
 // continuedJobs returns the running jobs that have parts left, and were submitted in the provider's subtree. As in
 // waitingJobs, they are omitted after an error.
 func (d *drain) continuedJobs(ctx context.Context) (all []continuedJob) {
-	list, _ := d.s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{States: []string{wire.JobRunning}}})
+	list, _ := d.s.Jobs(ctx, wire.JobQuery{States: []string{wire.JobRunning}})
 	for i := range list.Jobs {
 		if j := &list.Jobs[i]; j.Part < j.MaxParts && !j.CanceledByOwner {
 			all = append(all, continuedJob{ID: j.ID, Name: j.Name, User: j.User, Machine: j.Machine, Host: j.Host})

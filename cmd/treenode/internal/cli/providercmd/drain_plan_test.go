@@ -19,7 +19,6 @@ import (
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/bulkstop"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/jobid"
@@ -151,7 +150,7 @@ func testStop(t *testing.T, maxGrace time.Duration, cases []drainedClaim) {
 
 	cmd := new(cobra.Command)
 	cmd.SetErr(io.Discard)
-	plan, err := bulkstop.NewPlan(ctx, &session.Session{Conn: remote.Conn{Client: c, Cmd: cmd}, StopProgress: func() {}}, claims, maxGrace)
+	plan, err := bulkstop.NewPlan(ctx, &session.Session{Client: c, Cmd: cmd, StopProgress: func() {}}, claims, maxGrace)
 	failOnError(t, err)
 	plan.Probe(claims)
 	failOnError(t, plan.Cancel(ctx, "repair"))

@@ -32,7 +32,7 @@ func (w waitingJobs) String() string {
 // waitingJobs returns the jobs that wait on the machines of the provider's subtree. These jobs do not block the drain, so
 // after an error they are just omitted.
 func (d *drain) waitingJobs(ctx context.Context) (all []waitingJobs) {
-	list, _ := d.s.Jobs(ctx, wire.JobQuery{JobSelection: wire.JobSelection{States: []string{wire.JobWaiting}}, Group: true})
+	list, _ := d.s.Jobs(ctx, wire.JobQuery{States: []string{wire.JobWaiting}, Group: true})
 	byHost := map[string]map[string]int64{}
 	add := func(host, user string, n int64) {
 		if byHost[host] == nil {

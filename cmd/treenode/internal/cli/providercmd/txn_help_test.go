@@ -17,8 +17,8 @@ func TestTxnHelpIsComplete(t *testing.T) {
 		parts []txnPart
 	}{{reflect.TypeFor[wire.Op](), TxnOps}, {reflect.TypeFor[wire.Precondition](), TxnPreconditions}} {
 		var want, got []string
-		for i := range c.of.NumField() {
-			name, _, _ := strings.Cut(c.of.Field(i).Tag.Get("json"), ",")
+		for field := range c.of.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			want = append(want, name)
 		}
 		for _, p := range c.parts {

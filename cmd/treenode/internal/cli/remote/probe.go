@@ -146,8 +146,7 @@ func (l ProbeResult) Details() string {
 	var b strings.Builder
 	for _, n := range l {
 		why := n.err.Error()
-		var urlErr *url.Error
-		if errors.As(n.err, &urlErr) {
+		if urlErr, ok := errors.AsType[*url.Error](n.err); ok {
 			why = urlErr.Err.Error() // the rest repeats the endpoint
 			if urlErr.Timeout() {
 				why = "timed out"

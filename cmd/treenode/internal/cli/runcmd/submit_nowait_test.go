@@ -11,7 +11,6 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
@@ -49,7 +48,7 @@ func TestExitCodeOfSubmissionWithoutWaiting(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			b := batch{Batch: new(submit.Batch), session: &session.Session{Conn: remote.Conn{Client: conn, Cmd: new(cobra.Command)}}}
+			b := batch{Batch: new(submit.Batch), session: &session.Session{Client: conn, Cmd: new(cobra.Command)}}
 			b.Orders = []*waiter.Order{{}}
 			b.Orders[0].Job.ID = "0000000a"
 			report := reporter{session: b.session}

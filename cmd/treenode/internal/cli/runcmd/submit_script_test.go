@@ -13,7 +13,6 @@ import (
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 )
 
 // withInput returns a command whose standard input is a file, of which a part has been read.
@@ -71,7 +70,7 @@ func TestFilesBesideAScriptAreKept(t *testing.T) {
 		{own, source + "/missing/job.sh", temporary, 2},
 		{"true", source + "/job.sh", temporary, 1},
 	} {
-		o := &dispatch.Start{Job: order.Job{ID: "1", Dir: []byte(work), ScriptSource: []byte(c.source)}, Script: []byte(c.script)}
+		o := &dispatch.Start{ID: "1", Dir: []byte(work), ScriptSource: []byte(c.source), Script: []byte(c.script)}
 		f, err := writeScript(o, []string{"TMPDIR=" + temporary})
 		if err != nil || !strings.HasPrefix(f.path, c.wantDir+"/") {
 			t.Fatalf("%+v: got the path %q and the error %v", c, f.path, err)

@@ -28,7 +28,7 @@ func TestCompareReplicas(t *testing.T) {
 						return
 					}
 					w.Header().Set("Content-Type", "application/json")
-					json.NewEncoder(w).Encode(wire.Digest{State: wire.State{Index: 7}, Digest: digest})
+					json.NewEncoder(w).Encode(wire.Digest{Index: 7, Digest: digest})
 				}))
 				defer server.Close()
 				cluster.Nodes = append(cluster.Nodes, &local.Node{API: server.Listener.Addr().String()})

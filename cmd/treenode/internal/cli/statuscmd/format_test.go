@@ -102,7 +102,7 @@ func TestFormatEscapesUserText(t *testing.T) {
 		*field = text
 	}
 	s.OmittedHosts, s.Summary.Users = 1, []wire.UserCount{{User: text}}
-	got := format(s, client.StatusFilter{Limit: 2}, layout{wide: true}) + format(&wire.Status{}, client.StatusFilter{OwnerFilter: client.OwnerFilter{User: text}}, layout{})
+	got := format(s, client.StatusFilter{Limit: 2}, layout{wide: true}) + format(&wire.Status{}, client.StatusFilter{User: text}, layout{})
 	if strings.ContainsAny(got, "\x1b\r\u202e\u009b") || strings.Contains(got, "\nb") {
 		t.Errorf("got %q, want every control character of the fields escaped", got)
 	}

@@ -18,7 +18,7 @@ func withOwnWaiting(ctx context.Context, c *session.Session, filter client.Statu
 	if err != nil || status.Queue.Omitted == 0 || filter.OwnerFilter != (client.OwnerFilter{}) || details == nil {
 		return status, err
 	}
-	own, err := c.Status(ctx, client.StatusFilter{OwnerFilter: client.OwnerFilter{Mine: true, Login: details.Login}, Hosts: filter.Hosts, Limit: 1})
+	own, err := c.Status(ctx, client.StatusFilter{Mine: true, Login: details.Login, Hosts: filter.Hosts, Limit: 1})
 	if err != nil {
 		return status, err
 	}

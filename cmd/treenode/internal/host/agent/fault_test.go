@@ -57,10 +57,10 @@ func TestFaultsAreCordons(t *testing.T) {
 	broken := step{withBrokenCard(), cordon(needsReset)}
 	mismatch := step{withDriverFault(nvsmi.Mismatch), cordon(nvsmi.Mismatch)}
 	unread := withDriverFault(gpu.Unread)
-	driverless := withCard(hardware.GPUDevice{Facts: gpu.Facts{Unusable: "no driver"}, Driverless: true})
+	driverless := withCard(hardware.GPUDevice{Unusable: "no driver", Driverless: true})
 	gone := step{driverless, cordon(hardware.DriverGone)}
-	vfio := step{withCard(hardware.GPUDevice{Facts: gpu.Facts{Unusable: "vfio"}}), "unusable"}
-	prohibited := step{withCard(hardware.GPUDevice{Facts: gpu.Facts{Index: "0", Unusable: "Prohibited"}}), "unusable"}
+	vfio := step{withCard(hardware.GPUDevice{Unusable: "vfio"}), "unusable"}
+	prohibited := step{withCard(hardware.GPUDevice{Index: "0", Unusable: "Prohibited"}), "unusable"}
 	for name, steps := range map[string][]step{
 		"an update and a reboot":  {healthy, mismatch, {unread, mismatch.want}, healthy},
 		"mismatch from the start": {mismatch, healthy},

@@ -101,7 +101,7 @@ func (p *plan) keepInstances(card *component) bool {
 			continue
 		}
 		facts, suffix := storedFacts(k.ProviderData), partSuffix(k.part)
-		facts.Fault = faultOf(&hardware.GPUDevice{Facts: gpu.Facts{Fault: card.gpu.Fault}, Incomplete: true, Driverless: card.gpu.Driverless}, facts)
+		facts.Fault = faultOf(&hardware.GPUDevice{Fault: card.gpu.Fault, Incomplete: true, Driverless: card.gpu.Driverless}, facts)
 		w := &component{part: card.part + suffix, stored: k, matchedByID: true, gpu: &hardware.GPUDevice{Facts: facts, Utilization: -1, Incomplete: true}}
 		w.PopulateProvider = wire.PopulateProvider{
 			UUID: k.UUID, Name: card.Name + suffix, Parent: card.UUID, Traits: []string{model(card.Traits, nil)},

@@ -84,7 +84,7 @@ func TestSlowDriverDelaysNoPass(t *testing.T) {
 func TestNoPauseAfterFirstReconnect(t *testing.T) {
 	t.Parallel()
 	c := connect(t, clienttest.New(t))
-	l := &loop{Config: Config{Reconnect: func() (*client.Client, error) { return c, nil }}}
+	l := &loop{Reconnect: func() (*client.Client, error) { return c, nil }}
 	l.events = Events{Failed: func(error) {}, Published: func(Report) error { return nil }}
 	mismatch := &client.Error{WireError: &wire.Error{Kind: wire.Rejected, Code: wire.CodeClusterMismatch}}
 	for i, pass := range []struct {
@@ -110,7 +110,7 @@ func TestReadingsCountDuringOutage(t *testing.T) {
 	noError(t, err)
 	t.Cleanup(c.Close)
 	dir := t.TempDir()
-	l := &loop{Config: Config{Once: true}, client: c, system: LocalSystem("/", dir, 0), host: "known"}
+	l := &loop{Once: true, client: c, system: LocalSystem("/", dir, 0), host: "known"}
 	for i, utilization := range []int{0, 100} {
 		m := withProcesses(1)
 		m.PCI[0].GPU.Utilization, m.NVIDIA = utilization, &hardware.NVIDIAReading{Took: time.Duration(i)}
@@ -165,7 +165,7 @@ func TestOldReadingOfHiddenProcess(t *testing.T) {
 		m, system := gpuMachine(), LocalSystem("/", t.TempDir(), 0)
 		m.PCI[0].GPU.Processes = []gpu.Process{{PID: 1<<22 + 1, Program: "python"}}
 		system.Clock = steppedClock{}
-		l := &loop{Config: Config{Interval: time.Hour}, client: c, system: system, arrived: &sample{machine: m}, pending: make(chan *sample)}
+		l := &loop{Interval: time.Hour, client: c, system: system, arrived: &sample{machine: m}, pending: make(chan *sample)}
 		l.events.NotReported = func(err error) { t.Error(err) }
 		pass := func() {
 			must(l.read(t.Context()))(t)
@@ -193,7 +193,7 @@ func TestFullGPU(t *testing.T) {
 	c, system := connect(t, clienttest.New(t)), LocalSystem("/", t.TempDir(), 0)
 	must(Publish(t.Context(), c, gpuMachine(), hardware.Options{}))(t)
 	system.Clock = steppedClock{}
-	l := &loop{Config: Config{Interval: time.Hour}, client: c, system: system, pending: make(chan *sample)}
+	l := &loop{Interval: time.Hour, client: c, system: system, pending: make(chan *sample)}
 	l.events.NotReported = func(err error) { t.Error(err) }
 	// pass checks the GPU's state after a pass. m is nil if no new reading has arrived.
 	pass := func(when string, m *hardware.Machine, want string) {
@@ -245,7 +245,7 @@ func TestLengthOfAPause(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			l := &loop{Config: Config{Interval: time.Hour}, err: test.err, report: Report{unclaimed: test.found}}
+			l := &loop{Interval: time.Hour, err: test.err, report: Report{unclaimed: test.found}}
 			l.system = System{Clock: SystemClock{}, Processes: exitingProcess{pid: 2, at: began.Add(exitAfter)}}
 			if next := must(l.pause(t.Context()))(t); next != reading || time.Since(began) != test.want {
 				t.Errorf("%s: got state %d after %v, want state %d after %v", name, next, time.Since(began), reading, test.want)

@@ -142,9 +142,7 @@ func (p *plan) merge(w wire.PopulateProvider, current client.ProviderData) (wire
 			resources[class] = devices
 		}
 	}
-	for class, devices := range w.Resources {
-		resources[class] = devices
-	}
+	maps.Copy(resources, w.Resources)
 	// Keep identifiers that are visible only while a driver is loaded.
 	kinds := map[string]bool{}
 	for _, id := range idsOf(w.Resources) {

@@ -30,9 +30,9 @@ func machine() *hardware.Machine {
 		m.Nodes = append(m.Nodes, n)
 	}
 	m.PCI = []hardware.PCIDevice{
-		{PCIFunction: hardware.PCIFunction{Address: "0000:3b:00.0", Vendor: 0x10de, Device: 0x20b5, Class: 0x030200}, Kind: hardware.GPU},
+		{Address: "0000:3b:00.0", Vendor: 0x10de, Device: 0x20b5, Class: 0x030200, Kind: hardware.GPU},
 		{
-			PCIFunction: hardware.PCIFunction{Address: "0000:5e:00.0", Vendor: 0x8086, Device: 0x1592}, Kind: hardware.NIC, Node: 1,
+			Address: "0000:5e:00.0", Vendor: 0x8086, Device: 0x1592, Kind: hardware.NIC, Node: 1,
 			VFs: []hardware.PCIFunction{{Address: "0000:5e:01.0"}, {Address: "0000:5e:01.1"}},
 		},
 	}

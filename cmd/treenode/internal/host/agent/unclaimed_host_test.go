@@ -201,7 +201,7 @@ func TestWhetherAJobRunsOnAClaim(t *testing.T) {
 		"it is older, and has recorded itself": {hostClaim{CreatedAt: began.Add(time.Minute), Details: &details{PID: 5}}, gpus[:1], 5, true},
 	} {
 		test.claim.Allocations = []wire.Allocation{{Provider: "a"}, {Provider: "b"}}
-		job := LockHolder{Process: gpu.Process{User: "eva"}, Started: began, Job: true, RunPID: test.runPID, Providers: test.locks}
+		job := LockHolder{User: "eva", Started: began, Job: true, RunPID: test.runPID, Providers: test.locks}
 		if got := test.claim.runs(job, gpus); got != test.want {
 			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
@@ -226,7 +226,7 @@ func TestWhatEachPassSends(t *testing.T) {
 	})
 	host := &busyHost{started: map[int]time.Time{7: time.Now()}}
 	a := &loop{
-		Config: Config{Interval: time.Hour, Options: hardware.Options{Adopt: true}}, client: l.agent("node1"), pending: make(chan *sample),
+		Interval: time.Hour, Adopt: true, client: l.agent("node1"), pending: make(chan *sample),
 		system: System{Processes: host, Locks: host, Clock: steppedClock{}},
 		events: Events{Published: func(Report) error { return nil }, Failed: func(err error) { t.Error(err) }, NotReported: func(err error) { t.Error(err) }},
 	}

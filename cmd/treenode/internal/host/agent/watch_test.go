@@ -26,17 +26,17 @@ func TestWatch(t *testing.T) {
 		wantIdle, wantWatched int64
 	}{
 		"idle":    {func(time.Duration) step { return step{} }, 3600, 600},
-		"busy":    {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: 90}} }, 0, 0},
-		"desktop": {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: 3}} }, 3600, 0},
-		"unknown": {func(time.Duration) step { return step{Activity: nvsmi.Activity{Percent: -1}} }, 3600, 0},
+		"busy":    {func(time.Duration) step { return step{Percent: 90} }, 0, 0},
+		"desktop": {func(time.Duration) step { return step{Percent: 3} }, 3600, 0},
+		"unknown": {func(time.Duration) step { return step{Percent: -1} }, 3600, 0},
 		"bursts": {func(at time.Duration) step {
 			if during(at%time.Minute, 20*time.Second, 2*time.Second) {
-				return step{Activity: nvsmi.Activity{Percent: 90}}
+				return step{Percent: 90}
 			}
 			return step{}
 		}, 39, 38},
 		"memory changes": {func(at time.Duration) step {
-			return step{Activity: nvsmi.Activity{UsedMiB: int64(at / (8 * time.Minute))}}
+			return step{UsedMiB: int64(at / (8 * time.Minute))}
 		}, 3600, 120},
 		"fails once":  {func(at time.Duration) step { return step{fails: during(at, 5*time.Minute, time.Second)} }, 3600, 240},
 		"always slow": {func(time.Duration) step { return step{takes: 3 * time.Second} }, 3600, 1},

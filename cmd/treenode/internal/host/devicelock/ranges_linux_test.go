@@ -60,7 +60,7 @@ func TestAmountsAreCounted(t *testing.T) {
 func TestClaimedLocks(t *testing.T) {
 	t.Parallel()
 	inventory := func(total, capacity int64) wire.InventoryUsage {
-		return wire.InventoryUsage{Inventory: wire.Inventory{Total: total}, Capacity: capacity}
+		return wire.InventoryUsage{Total: total, Capacity: capacity}
 	}
 	p := wire.Provider{UUID: hostUUID, Inventories: map[string]wire.InventoryUsage{
 		"PGPU": inventory(1, 4), "VCPU": inventory(8, 16), "MEMORY_MB": inventory(900, 800), "CUSTOM_PORT": inventory(9, 9),

@@ -162,7 +162,7 @@ func TestGuardIsToldOnlyOfCheckedClaims(t *testing.T) {
 		if req.Op == guard.OpSweep {
 			noteSweep()
 		}
-		return response{Response: guard.Response{NeedsClaim: req.Op == guard.OpReturn && req.Claim == ""}}
+		return response{NeedsClaim: req.Op == guard.OpReturn && req.Claim == ""}
 	})
 	noError(t, a.Start(t.Context()))
 	<-swept.Done()

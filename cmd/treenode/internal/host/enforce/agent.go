@@ -97,7 +97,7 @@ func RemoveStaleSocket(runDir string) error {
 	return nil // the socket belongs to another user
 }
 
-func failure(err error) response { return response{Response: guard.Response{Error: err.Error()}} }
+func failure(err error) response { return response{Error: err.Error()} }
 
 // countRequests changes the number of a user's open requests, and returns the new number.
 func (a *Agent) countRequests(uid uint32, change int) int {
@@ -114,7 +114,7 @@ func (a *Agent) serve(ctx context.Context, conn *net.UnixConn) response {
 	}
 	defer a.countRequests(uid, -1)
 	if a.countRequests(uid, 1) > MaxRequestsPerUser {
-		return response{Response: guard.Response{Error: "you have too many open requests to the agent"}, Busy: true}
+		return response{Error: "you have too many open requests to the agent", Busy: true}
 	}
 	req, err := guard.Receive[request](conn)
 	if err != nil {

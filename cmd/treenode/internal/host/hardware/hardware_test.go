@@ -272,8 +272,7 @@ func TestHostName(t *testing.T) {
 }
 
 func optionOf(err error) string {
-	var optErr *OptionError
-	if errors.As(err, &optErr) {
+	if optErr, ok := errors.AsType[*OptionError](err); ok {
 		return optErr.Option
 	}
 	return ""

@@ -38,8 +38,7 @@ func (e *FileError) Unwrap() error { return e.Err }
 // fileError wraps err, replacing the full path from package os with the path within
 // the Root.
 func fileError(path string, err error) *FileError {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	return &FileError{Path: path, Err: err}

@@ -78,7 +78,7 @@ func (a *action) claimOn(user *person, m *machine) *timedClaim {
 }
 
 func (a *action) newClaim(user *person, m *machine) *timedClaim {
-	return &timedClaim{request: request{lab: a.lab, user: user, machine: m, gpus: 1, limit: seconds(a.Rand, 10, 50)}}
+	return &timedClaim{lab: a.lab, user: user, machine: m, gpus: 1, limit: seconds(a.Rand, 10, 50)}
 }
 
 // claim sends a timed claim, and returns it after the response.

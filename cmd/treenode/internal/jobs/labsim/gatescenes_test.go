@@ -214,7 +214,7 @@ func (l *lab) cancelAsAdmin(j *labJob) {
 	var resp wire.CanceledJobs
 	sent := time.Now()
 	err := l.command(l.admin, func(ctx context.Context, c *client.Client) (err error) {
-		resp, err = c.CancelJobsWith(ctx, wire.CancelRequest{JobSelection: client.JobSelection{Jobs: []string{j.id}}})
+		resp, err = c.CancelJobsWith(ctx, wire.CancelRequest{Jobs: []string{j.id}})
 		return err
 	})
 	l.logf("cancellation of %s: %+v, %v", j, resp, err)

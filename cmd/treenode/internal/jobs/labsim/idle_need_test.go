@@ -117,7 +117,7 @@ func (s *needScene) playLateStart() {
 func (s *needScene) playOwnSweep() {
 	s.takeOtherGPUs(5 * time.Hour)
 	t := s.forgotten
-	p := (&labJob{request: request{lab: s.lab, name: "next", user: t.user, machine: t.host.machine}, id: jobid.New()}).newProgram(t.host.machine)
+	p := (&labJob{lab: s.lab, name: "next", user: t.user, machine: t.host.machine, id: jobid.New()}).newProgram(t.host.machine)
 	spec := lifecycle.DispatchOptions{Description: p.description()}
 	spec.Request.Question, spec.Wait, spec.Fleet = oneGPU, -1, unusedFleet{}
 	context.AfterFunc(s.ctx, func() { p.cancel(nil) })

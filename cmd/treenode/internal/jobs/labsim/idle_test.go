@@ -208,7 +208,7 @@ func (t *tenant) start() {
 		t.started = time.Now()
 		return
 	}
-	p := (&labJob{request: request{lab: l, name: t.name, user: t.user, machine: m, grace: idleGrace}, id: jobid.New()}).newProgram(m)
+	p := (&labJob{lab: l, name: t.name, user: t.user, machine: m, grace: idleGrace, id: jobid.New()}).newProgram(m)
 	spec := p.spec()
 	spec.Lease, spec.Wait = idleLease, -1
 	claim := t.consumer

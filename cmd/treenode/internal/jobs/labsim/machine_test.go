@@ -201,7 +201,7 @@ func (m *machine) Sample(ctx context.Context) (*hardware.Machine, error) {
 	}
 	return sample, m.callDriver(ctx, func() {
 		for _, d := range filter(m.gpus, func(d *device) bool { return d.missing.active == 0 }) {
-			g := &hardware.GPUDevice{Facts: gpu.Facts{Model: "NVIDIA A100", MemoryMiB: 81920, Index: fmt.Sprint(d.index)}, Location: d.address()}
+			g := &hardware.GPUDevice{Model: "NVIDIA A100", MemoryMiB: 81920, Index: fmt.Sprint(d.index), Location: d.address()}
 			switch {
 			case m.mismatch.active > 0:
 				g.Facts = gpu.Facts{Model: g.Model, Fault: nvsmi.Mismatch}
@@ -212,8 +212,8 @@ func (m *machine) Sample(ctx context.Context) (*hardware.Machine, error) {
 				g.Unusable, g.Fault = hardware.LostGPU, gpu.Fault{Problem: hardware.LostGPU, Remedy: nvsmi.RebootRemedy}
 			}
 			sample.PCI = append(sample.PCI, hardware.PCIDevice{
-				PCIFunction: hardware.PCIFunction{Address: d.address(), Vendor: 0x10de, Device: 0x20b2, Class: 0x030200},
-				Kind:        hardware.GPU, Node: -1, Driver: "nvidia", IDs: []string{hardware.KindGPU + ":" + d.uuid()}, GPU: g,
+				Address: d.address(), Vendor: 0x10de, Device: 0x20b2, Class: 0x030200,
+				Kind: hardware.GPU, Node: -1, Driver: "nvidia", IDs: []string{hardware.KindGPU + ":" + d.uuid()}, GPU: g,
 			})
 		}
 	})
@@ -291,7 +291,7 @@ func (m *machine) Holders(providers []string) (holders []agent.LockHolder) {
 		if len(sets) == 0 || p.killed {
 			continue
 		}
-		h := agent.LockHolder{Process: gpu.Process{PID: p.pid, User: p.job.user.name, Program: "treenode run"}, Started: p.started, Job: true, RunPID: p.pid}
+		h := agent.LockHolder{PID: p.pid, User: p.job.user.name, Program: "treenode run", Started: p.started, Job: true, RunPID: p.pid}
 		for _, s := range sets {
 			for _, d := range filter(s.devices, func(d devicelock.Device) bool { return d != devicelock.JobMark && !d.Pooled() }) {
 				h.Providers = append(h.Providers, d.Provider)

@@ -122,7 +122,7 @@ func (p *pipeline) accept(ctx context.Context, m *machine, start *dispatch.Start
 		p.fail(accurate, "%s cannot use %s on %s: %v", j, start.Copy.Path(), m, err)
 		return nil, errBroken
 	}
-	job := &labJob{request: request{lab: p.lab, name: j.String(), user: p.home.user, machine: m}, id: j.id}
+	job := &labJob{lab: p.lab, name: j.String(), user: p.home.user, machine: m, id: j.id}
 	c := &taskCommand{program: job.newProgram(m), pipeline: p, job: j, workspace: workspace, dir: workspace.Translate(string(start.Dir))}
 	return c.acceptPart(ctx, start, c, p.step, func() {
 		// The retry of a job without predecessors is the only one that nothing else ties to this machine.
@@ -230,7 +230,7 @@ func (c *taskCommand) meet(f fate) {
 	case idles:
 		p.spawn(func() { p.occupy(c.machine) })
 	case isDrained, isCanceled:
-		request := wire.CancelRequest{JobSelection: wire.JobSelection{Jobs: []string{c.job.id}}, Requeue: f == isDrained}
+		request := wire.CancelRequest{Jobs: []string{c.job.id}, Requeue: f == isDrained}
 		p.do(p.admin, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CancelJobsWith(ctx, request)
 			return err

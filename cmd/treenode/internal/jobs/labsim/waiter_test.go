@@ -153,7 +153,7 @@ func (w *waiterProcess) unlessDead(f func()) {
 }
 
 func (w *waiterProcess) connect(_ context.Context, c *waiter.Connection) (connected *client.Client, _ error) {
-	account := &labJob{request: request{lab: w.lab, user: w.home.user, fixedToken: variable(c.Env, tokenVariable)}}
+	account := &labJob{lab: w.lab, user: w.home.user, fixedToken: variable(c.Env, tokenVariable)}
 	w.lab.locked(func() { connected = w.lab.connectWith(w.sockets, client.WithTokenSource(account.currentToken)) })
 	return connected, nil
 }

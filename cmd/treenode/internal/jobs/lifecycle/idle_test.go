@@ -24,8 +24,8 @@ func (b *box) lastReading() (reading *hardware.NVIDIAReading) {
 func (b *box) read(percent int, usedMiB int64, pause time.Duration) {
 	time.Sleep(time.Second)
 	cards := []nvsmi.Card{
-		{UUID: "GPU-1", Utilization: 100, Usage: nvsmi.Usage{UsedMiB: 80_000}},
-		{UUID: "GPU-0", Utilization: percent, Usage: nvsmi.Usage{UsedMiB: usedMiB}},
+		{UUID: "GPU-1", Utilization: 100, UsedMiB: 80_000},
+		{UUID: "GPU-0", Utilization: percent, UsedMiB: usedMiB},
 	}
 	b.set(func() { b.reading = &hardware.NVIDIAReading{Report: nvsmi.Report{Cards: cards}, At: time.Now()} })
 	time.Sleep(pause)

@@ -198,7 +198,7 @@ type runArgs struct {
 
 // start starts a job for the GPU. If change is not nil, it changes the job first.
 func (b *box) start(change func(*runArgs)) *testJob {
-	spec := runArgs{RunOptions: RunOptions{Request: oneGPU(), Lease: 30 * time.Second, Wait: -1, Grace: 20 * time.Second, Args: []string{"train"}}}
+	spec := runArgs{Request: oneGPU(), Lease: 30 * time.Second, Wait: -1, Grace: 20 * time.Second, Args: []string{"train"}}
 	if change != nil {
 		change(&spec)
 	}
@@ -213,7 +213,7 @@ func (b *box) start(change func(*runArgs)) *testJob {
 // dispatchOptions returns the options of a job that requests one GPU.
 func dispatchOptions(id string, fleet Fleet) DispatchOptions {
 	job := order.Job{ID: id, Lease: 30 * time.Second, Grace: 20 * time.Second}
-	return DispatchOptions{Description: order.Description{Job: job, Request: oneGPU(), Wait: -1}, Fleet: fleet}
+	return DispatchOptions{Job: job, Request: oneGPU(), Wait: -1, Fleet: fleet}
 }
 
 func (b *box) dispatch(o DispatchOptions) *testJob {

@@ -330,7 +330,7 @@ func TestOnlyALockOfAnOuterJobIsADeadlock(t *testing.T) {
 
 func TestQueryMustFitBesideTheOuterClaims(t *testing.T) {
 	claim := func(class string, amount, total, capacity, maxUnit int64) devicelock.Claimed {
-		inventory := wire.InventoryUsage{Inventory: wire.Inventory{Total: total, MaxUnit: maxUnit}, Capacity: capacity}
+		inventory := wire.InventoryUsage{Total: total, MaxUnit: maxUnit, Capacity: capacity}
 		provider := wire.Provider{UUID: class, Inventories: map[string]wire.InventoryUsage{class: inventory}}
 		return devicelock.Claimed{Provider: provider, Amounts: map[string]int64{class: amount}}
 	}

@@ -32,7 +32,7 @@ func TestJobFailsForAMissingWait(t *testing.T) {
 		"run with a timer": {func(r *runner) { r.role, r.Args[2] = runningHere, "setsid sleep 80 &" }, 0},
 		"on a claim":       {func(r *runner) { r.role = runningOnClaim }, 0},
 	} {
-		r := &runner{role: accepting, RunOptions: RunOptions{Args: []string{"sh", "-c", "python train.py &"}}}
+		r := &runner{role: accepting, Args: []string{"sh", "-c", "python train.py &"}}
 		r.command = &command{done: make(chan struct{}), result: process.Result{LeftAfter: time.Second}}
 		close(r.command.done)
 		r.result = r.command.result

@@ -280,7 +280,7 @@ func TestReadOutlastsOnlyErrorsThatCanPass(t *testing.T) {
 			{wire.CodeClusterMismatch, true, true}, {wire.CodeUnauthenticated, false, true},
 			{wire.CodeUnauthenticated, true, false}, {wire.CodeForbidden, false, false},
 		} {
-			r := &runner{client: b.admin, RunOptions: RunOptions{FixedToken: c.fixed}}
+			r := &runner{client: b.admin, FixedToken: c.fixed}
 			var next error = &client.Error{WireError: &wire.Error{Kind: wire.Rejected, Code: c.code}}
 			err := r.outlastOutage(t.Context(), func() (err error) {
 				err, next = next, nil

@@ -81,7 +81,7 @@ func (m *trial) launch() *testJob {
 	job := order.Job{ID: o.ID, Owner: order.Owner{Project: o.Request.Project, User: o.Request.User}, Lease: o.Lease, For: o.For, Grace: o.Grace}
 	s := &testSubmission{offers: make(chan OfferedJob, 1), replies: make(chan error, 2)}
 	if m.role.dispatches() {
-		m.dispatchAs(m.role, DispatchOptions{Description: order.Description{Job: job, Request: o.Request}, Fleet: s, Recorded: true}).awaitState(Offering)
+		m.dispatchAs(m.role, DispatchOptions{Job: job, Request: o.Request, Fleet: s, Recorded: true}).awaitState(Offering)
 	}
 	if m.role == dispatchingAttached {
 		m.callerGone = make(chan struct{})
@@ -238,7 +238,7 @@ func TestJobInTheForegroundIgnoresRecordOfAnotherUser(t *testing.T) {
 		simulateRoles(t, name, []role{runningHere, dispatchingAttached}, func(t *testing.T, m *trial) {
 			m.must(m.admin.Txn(t.Context(), wire.Txn{Ops: []wire.Op{op}}))
 			j := m.launch().awaitState(Running)
-			_, err := m.admin.CancelJobsWith(t.Context(), wire.CancelRequest{JobSelection: wire.JobSelection{User: "bob"}})
+			_, err := m.admin.CancelJobsWith(t.Context(), wire.CancelRequest{User: "bob"})
 			m.must(wire.Result{}, err)
 			time.Sleep(trialLease)
 			j.exitWith(3)

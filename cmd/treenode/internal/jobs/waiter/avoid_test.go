@@ -14,7 +14,6 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -70,7 +69,7 @@ func TestJobsAvoidFailingGPU(t *testing.T) {
 		var failing atomic.Bool
 		c, shared := clusterWithBadGPU(t, &failing, wire.JobAvoidance{Provider: badGPU, ProviderName: "bad"}), new(avoidances)
 		newFleet := func(gpus int64, leftOut ...string) lifecycle.Fleet {
-			o := &Order{Recorded: true, Description: order.Description{Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: &wire.GPUs{Count: gpus}}}}}
+			o := &Order{Recorded: true, Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: &wire.GPUs{Count: gpus}}}}
 			f := shared.avoiding(t.Context(), willingFleet{leftOut}, c, o)
 			_, _ = f.Avoided() // as before a job's first request
 			return f
@@ -118,7 +117,7 @@ func TestJobsAvoidEachGPUOfFailingMachineWhileTheOthersAreBusy(t *testing.T) {
 		if err := errors.Join(addErr, claimErr); err != nil {
 			t.Fatal(err)
 		}
-		o := &Order{Recorded: true, Description: order.Description{Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: gpus}}}}
+		o := &Order{Recorded: true, Wait: -1, Request: wire.FindClaim{Name: "lr", Question: wire.Question{GPUs: gpus}}}
 		f := new(avoidances).avoiding(ctx, willingFleet{}, c, o)
 		machines := map[string]string{badGPU: "box", goodGPU: "box", otherUUID: "other"}
 		for provider, machine := range machines {

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"net"
 	"testing"
-
-	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 )
 
 // A released waiter checks only the first order, and a retry can mix jobs with and without a new feature.
 func TestFirstOrderHasTheFormatOfTheWholeSubmission(t *testing.T) {
 	unreachable := func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }
 	for requeue, want := range []int{orderFormat, featureFormat} {
-		s := Submission{Orders: []*Order{{}, {Description: order.Description{Requeue: requeue}}}}
+		s := Submission{Orders: []*Order{{}, {Requeue: requeue}}}
 		err := s.Send(t.Context(), unreachable, nil, nil)
 		if got := s.Orders[0].Format; got != want || !errors.Is(err, net.ErrClosed) {
 			t.Errorf("with --requeue %d for the second job: got the format %d and the error %v, want %d and %v", requeue, got, err, want, net.ErrClosed)

@@ -21,7 +21,7 @@ func (s *site) makeRoom() {
 
 func (s *site) wantWaitingRecords(want ...string) {
 	s.t.Helper()
-	list, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{States: []string{wire.JobWaiting}}})
+	list, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{States: []string{wire.JobWaiting}})
 	var got []string
 	for _, j := range list.Jobs {
 		got = append(got, j.ID)
@@ -49,7 +49,7 @@ func TestParkedJobsFollowTheirRecords(t *testing.T) {
 				s.t.Errorf("got the parked jobs %q, want each of the three once", got)
 			}
 		}
-		if _, err := s.machine.CancelJobsWith(s.t.Context(), wire.CancelRequest{JobSelection: wire.JobSelection{Jobs: []string{"00000002"}}}); err != nil {
+		if _, err := s.machine.CancelJobsWith(s.t.Context(), wire.CancelRequest{Jobs: []string{"00000002"}}); err != nil {
 			s.t.Error(err)
 		}
 		s.settle()

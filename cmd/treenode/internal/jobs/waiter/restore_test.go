@@ -14,7 +14,7 @@ import (
 // A restored record says that the job has neither started nor been retried. A retry by name would run it twice.
 func TestOrdersShowWhatRestoreHasUndone(t *testing.T) {
 	const id = "0000000a"
-	retry := Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: "0000000b"}, RetryOf: id}}
+	retry := Order{Format: orderFormat, Job: order.Job{ID: "0000000b"}, RetryOf: id}
 	for name, change := range map[string]func(store, *Order) error{
 		"started":                       func(d store, o *Order) error { o.Started = true; return d.save(o) },
 		"offered":                       func(d store, o *Order) error { o.Offer = &client.Offer{}; return d.save(o) },
@@ -23,7 +23,7 @@ func TestOrdersShowWhatRestoreHasUndone(t *testing.T) {
 		"its retry has ended":           func(d store, _ *Order) error { d.retire(retry); return nil },
 	} {
 		d := newStore(t)
-		o := &Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: id}}, Submitted: time.Now()}
+		o := &Order{Format: orderFormat, Job: order.Job{ID: id}, Submitted: time.Now()}
 		if err := d.save(o); err != nil {
 			t.Fatal(err)
 		}
@@ -43,9 +43,9 @@ func TestEveryRetryThatRestoreHasUndoneIsFound(t *testing.T) {
 	first, second := newStore(t), newStore(t)
 	var records []wire.Job
 	for i, d := range []store{first, second, first, second} {
-		o := Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: fmt.Sprint("0000000", i)}}, Submitted: time.Now()}
+		o := Order{Format: orderFormat, Job: order.Job{ID: fmt.Sprint("0000000", i)}, Submitted: time.Now()}
 		d.retire(o)
-		d.retire(Order{Format: orderFormat, Description: order.Description{Job: order.Job{ID: fmt.Sprint("1000000", i)}, RetryOf: o.Job.ID}})
+		d.retire(Order{Format: orderFormat, Job: order.Job{ID: fmt.Sprint("1000000", i)}, RetryOf: o.Job.ID})
 		records = append(records, wire.Job{ID: o.Job.ID, Log: "/log", State: wire.JobFailed})
 	}
 	choice := Orders{[]Dir{first.Dir, second.Dir}}.ChooseRetries(records, []string{"train", "00000001"}, "restored")

@@ -76,7 +76,7 @@ func TestSuccessorGetsTheResultsOfEachPredecessorOrOfItsLastRetry(t *testing.T) 
 		if want := []string{idOf(1), idOf(4), idOf(6)}; err != nil || !slices.Equal(got.Machines, want) || len(got.Marks) != len(want) {
 			s.t.Errorf("got the results %+v and the error %v, want one mark and the machine of each of %q", got, err, want)
 		}
-		first, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{JobSelection: wire.JobSelection{Jobs: []string{idOf(2)}}})
+		first, err := s.machine.Jobs(s.t.Context(), wire.JobQuery{Jobs: []string{idOf(2)}})
 		s.must(err)
 		for _, mark := range got.Marks {
 			if want := mark.Job != idOf(1); mark.Run.IsRetry != want {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -276,9 +277,7 @@ func TestSourceWithInconsistentConsumers(t *testing.T) {
 		case spelt && strings.HasSuffix(r.URL.Path, "/allocations") && r.URL.Path != at+"/allocations":
 			body = strings.ReplaceAll(body, consumer, other)
 		}
-		for name, values := range rec.Header() {
-			w.Header()[name] = values
-		}
+		maps.Copy(w.Header(), rec.Header())
 		w.Header().Del("Content-Length")
 		w.WriteHeader(rec.Code)
 		io.WriteString(w, body) //nolint:errcheck // the client checks the body
