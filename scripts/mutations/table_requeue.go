@@ -14,7 +14,7 @@ func requeueMutations() []mutation {
 				new:  "&& record.OutOfTouch:",
 			}},
 			whyNoFaults: noJobs,
-			test:        lab,
+			test:        target{lab.dir, "TestRequeueAfterAbsence"},
 		},
 		{
 			name: "running-part-forgotten",

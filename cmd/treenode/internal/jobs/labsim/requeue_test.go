@@ -256,9 +256,9 @@ func (ts *trainings) reboot(a *action, m *machine, length time.Duration) {
 	}
 }
 
-// drain stops the running part as "treenode drain --release" does, which may not wait for the grace period.
-func (t *training) drain(a *action) {
-	forced, selection := a.IntN(2) == 0, wire.JobSelection{Jobs: []string{t.id}, States: []string{wire.JobRunning}}
+// drain stops the running part as "treenode drain --release" does. If forced, it does not wait for the grace period.
+func (t *training) drain(a *action, forced bool) {
+	selection := wire.JobSelection{Jobs: []string{t.id}, States: []string{wire.JobRunning}}
 	err := a.command(a.admin, func(ctx context.Context, c *client.Client) error {
 		list, err := c.Jobs(ctx, wire.JobQuery{JobSelection: selection})
 		if err != nil || len(list.Jobs) == 0 {
@@ -289,14 +289,14 @@ func (t *training) cancel(a *action) {
 func (p *part) faults(a *action) []func() {
 	t, length := p.training, between(a.Rand, time.Second, 7*lease)
 	return []func(){
-		func() { t.drain(a) },
+		func() { t.drain(a, a.IntN(2) == 0) },
 		func() { t.reboot(a, p.machine, length) },
 		func() { a.cutMachine(p.machine, length) },
 		func() { p.sigterm <- struct{}{} },
 		func() { pick(a.Rand, t.all).cancel(a) },
 		func() { backUpAndRestore(a) },
 		func() {
-			a.spawn(func() { t.drain(a) })
+			a.spawn(func() { t.drain(a, a.IntN(2) == 0) })
 			a.cutMachine(p.machine, length)
 		},
 		func() { a.restartSome(true, true) },

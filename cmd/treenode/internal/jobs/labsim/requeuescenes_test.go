@@ -21,6 +21,7 @@ const absenceSeeds = 1 << 57
 var absenceScenes = []event{
 	{"waiter is dead for a whole part", 1, 1, deadWaiterDuringPart},
 	{"long outage before a restore", 1, 1, longOutageBeforeRestore},
+	{"part is drained while its machine is cut off", 1, 1, drainWhileCutOff},
 }
 
 func TestRequeueAfterAbsence(t *testing.T) {
@@ -75,6 +76,28 @@ func longOutageBeforeRestore(a *action) {
 	a.spawn(func() { a.cutMachine(a.machines[1], outage+time.Minute) }) // the waiter misses the record before the part can add it again
 	a.restore(backup.Bytes(), a.epoch, outage, func() { a.ledger = ledger })
 	a.sleep(3 * time.Minute)
-	t.drain(a)
+	t.drain(a, a.IntN(2) == 0)
+	t.awaitSecondPart()
+}
+
+// drainWhileCutOff releases the claim of a part that runs on, because it cannot learn of that. The next part must wait for
+// its end, although the waiter's machine is free.
+func drainWhileCutOff(a *action) {
+	defer a.cancel()
+	free, cutOff := a.machines[0], a.machines[1]
+	must(a.command(a.admin, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Cordon(ctx, free.name, "repair")
+		return err
+	}))
+	t := a.newTraining()
+	t.submit(a, 0)
+	t.await("started", func() bool { return t.latest.runs() })
+	must(a.command(a.admin, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Uncordon(ctx, free.name)
+		return err
+	}))
+	a.spawn(func() { a.cutMachine(cutOff, maxPartGap/2) })
+	a.sleep(time.Second)
+	t.drain(a, true)
 	t.awaitSecondPart()
 }
