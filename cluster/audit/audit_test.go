@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -721,6 +722,38 @@ func TestCompareFindsMissingLines(t *testing.T) {
 			if err != nil || got != c.want {
 				t.Errorf("with the commands %v: got a difference at %d, %v; want %d (0 for none)", c.commands, got, err, c.want)
 			}
+		}
+	}
+}
+
+func TestCompareAcceptsBothSpellingsOfAnInvalidByte(t *testing.T) {
+	// report returns the report of a log whose user has the given JSON text as a name.
+	report := func(name string) Report {
+		dir := t.TempDir()
+		w := open(t, dir)
+		w.add(1, 2, 1)
+		w.close()
+		path := filepath.Join(dir, fileName(1))
+		original, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var edited []byte
+		var prev lineHash
+		for line := range strings.Lines(string(original)) {
+			content := line[linePrefixLen:strings.LastIndex(line, lineSum)]
+			line = fmt.Sprintf("%s%x%s%s", linePrefix, prev, lineMiddle, strings.Replace(content, `:"user"`, `:"`+name+`"`, 1))
+			line = fmt.Sprintf("%s%s%x%s", line, lineSum, sha256.Sum256([]byte(line)), lineSuffix)
+			edited, prev = append(edited, line+"\n"...), sha256.Sum256([]byte(line))
+		}
+		if err := os.WriteFile(path, edited, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return mustVerify(t, dir)
+	}
+	for name, wantEqual := range map[string]bool{"\ufffd": true, "?": false} {
+		if got, err := Compare(report(`\ufffd`), report(name)); err != nil || (got.Difference == nil) != wantEqual {
+			t.Errorf("beside %q: got the difference %+v and the error %v, want equal logs: %t", name, got.Difference, err, wantEqual)
 		}
 	}
 }

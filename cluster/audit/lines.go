@@ -168,6 +168,7 @@ func (w *walker) verifyNext(l *Line, b []byte) error {
 	w.pos = next
 	l.sum = hex.EncodeToString(w.last[:])
 	l.Record = r
-	l.content = bytes.Clone(content)
+	// In place of an invalid byte, as in a truncated target, Go 1.26 wrote the escape, and Go 1.27 writes the character.
+	l.content = bytes.ReplaceAll(content, []byte(`\ufffd`), []byte("\ufffd"))
 	return nil
 }
