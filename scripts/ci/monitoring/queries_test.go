@@ -93,7 +93,7 @@ func selectorFindings(all map[string]metric, s *parser.VectorSelector) []string 
 
 // queryFindings returns the problems of a query.
 func queryFindings(all map[string]metric, query string) []string {
-	expr, err := parser.ParseExpr(query)
+	expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
 	if err != nil {
 		return []string{err.Error()}
 	}
