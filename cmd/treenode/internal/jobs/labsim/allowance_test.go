@@ -119,6 +119,8 @@ type leadership struct {
 	smallJumps []jump
 	// behindAt is when it may last have been behind. A leader can be too brief for its offset to be seen.
 	behindAt time.Time
+	// aheadAt is when it last began to be ahead, and correctedAt is when it last jumped back while it was ahead.
+	aheadAt, correctedAt time.Time
 }
 
 // maxSmallJump is the largest jump of the cluster's time for which the checks only widen their margins. An election can
@@ -207,6 +209,7 @@ func (l *lab) checkClock(offset time.Duration) {
 	if by.Abs() <= clockError {
 		return
 	}
+	wasAhead := s.offset > maxSmallJump
 	s.offset = offset
 	l.logf("the cluster's time has jumped by %v", by)
 	if by.Abs() <= maxSmallJump {
@@ -214,9 +217,21 @@ func (l *lab) checkClock(offset time.Duration) {
 		return
 	}
 	s.jumpedAt = time.Now()
+	switch {
+	case wasAhead && by < 0:
+		s.correctedAt = s.jumpedAt
+	case !wasAhead && by > 0:
+		s.aheadAt = s.jumpedAt
+	}
 	if !l.mostClocksWereWrong {
 		l.fail(accurate, "the cluster's time has jumped by %v, although most clocks were always right", by)
 	}
+}
+
+// mayHaveGainedOutage reports whether a claim that was made at t, while the cluster's time was ahead, may have got the
+// length of an outage from the correction. See "go doc ./cluster/internal/holds".
+func (s *leadership) mayHaveGainedOutage(t time.Time) bool {
+	return s.aheadAt.Before(t) && s.correctedAt.After(t) && s.absent.since(t)
 }
 
 // timeSteadySince reports whether the cluster's time has kept pace with the real one since t, except for driftSince.
