@@ -87,8 +87,8 @@ func TestRecords(t *testing.T) {
 			record[at] ^= 4
 		}
 	}
-	one, err1 := k.Seal(make([]byte, Lead+3), 0, nil)
-	two, err2 := k.Seal(make([]byte, Lead+3), 0, nil)
+	one, err1 := k.Seal(make([]byte, Lead+3), 0, nil) //nolint:gosec // the buffer is no nonce
+	two, err2 := k.Seal(make([]byte, Lead+3), 0, nil) //nolint:gosec // the buffer is no nonce
 	if err1 != nil || err2 != nil || bytes.Equal(one, two) {
 		t.Error("the same twice is sealed alike")
 	}

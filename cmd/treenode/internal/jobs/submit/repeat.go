@@ -71,7 +71,7 @@ func (e *Earlier) candidates() []*wire.Job {
 		}
 	}
 	if e.conflicts > 0 { // otherwise the competing commands would all choose the same job
-		rand.Shuffle(len(failed), func(a, b int) { failed[a], failed[b] = failed[b], failed[a] }) //nolint:gosec // any order is correct
+		rand.Shuffle(len(failed), func(a, b int) { failed[a], failed[b] = failed[b], failed[a] })
 	}
 	return slices.Concat(failed, canceled)
 }
