@@ -520,8 +520,10 @@ func (l *lab) compareEnd(j *labJob, renewal allowance) {
 		lag.length += maxRenewal
 	}
 	// A job that has not heard the store's end yet takes a jump backwards for an extension; see docs/operating/clocks.md.
-	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.behindAt.Before(j.submitted)) &&
-		!l.leadership.mayHaveGainedOutage(j.granted)
+	ownClock := len(j.ends) == 1 && (j.knowsEnd || j.claim != nil || l.leadership.behindAt.Before(j.submitted))
+	if l.leadership.mayHaveGainedOutage(j.granted) {
+		lag.length += l.leadership.absent.lengthSince(j.granted)
+	}
 	if _, end := j.limitBounds(); !end.IsZero() && l.judges(subjectLateStop, steady || ownClock) && now.After(end) && j.stopped.IsZero() {
 		l.differs(accurate, lag, "%s runs beyond its --for", j)
 	}
