@@ -61,3 +61,31 @@ func TestRequestIDsUseClusterTime(t *testing.T) {
 		t.Errorf("a given id that is expired: %v, want an unknown outcome", err)
 	}
 }
+
+// The cluster's time can jump again between the rejection that reports it and the next request.
+func TestWaitOutlastsACorrectionOfClusterTime(t *testing.T) {
+	store := clienttest.New(t)
+	c, err := client.New([]string{store.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	must(c.Populate(t.Context(), wire.PopulateProvider{Name: "host", Inventories: map[string]wire.Inventory{"VCPU": {Total: 1}}}))(t)
+	rejections := make(chan wire.Error, 2)
+	rejections <- wire.Error{Kind: wire.Rejected, Code: wire.CodeRequestIDExpired, ClusterTime: time.Now().Add(time.Hour).UnixMilli()}
+	rejections <- wire.Error{Kind: wire.Rejected, Code: wire.CodeRequestIDInFuture, ClusterTime: time.Now().UnixMilli()}
+	close(rejections)
+	store.Always(func(to http.Handler, w http.ResponseWriter, r *http.Request) {
+		rejection, ok := <-rejections
+		if !ok {
+			to.ServeHTTP(w, r)
+			return
+		}
+		w.WriteHeader(wire.StatusOf(rejection.Code))
+		_ = json.NewEncoder(w).Encode(wire.ErrorBody{Error: &rejection})
+	})
+	find := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1}}}}}
+	if result, err := c.ClaimInTurn(t.Context(), find, time.Minute, nil); err != nil || len(result.Chosen) != 1 {
+		t.Errorf("got %+v and the error %v, want one claim", result.Chosen, err)
+	}
+}
