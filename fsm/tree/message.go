@@ -9,7 +9,7 @@ import (
 	"golang.org/x/text/unicode/rangetable"
 )
 
-// unicode15 has the characters that the first releases knew.
+// unicode15 has the characters of Unicode 15, the version in Go 1.26, with which the first stored messages were formatted.
 var unicode15 = rangetable.Assigned("15.0.0")
 
 // formatMessage is fmt.Sprintf, except that its result does not depend on the version of Go. Package fmt escapes the
