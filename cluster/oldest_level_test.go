@@ -139,6 +139,12 @@ func TestBlockedLeaderHandsOver(t *testing.T) {
 			awaitAdvice(t, n, "the leader, n1@")
 			_, err := n.Propose(t.Context(), createRoot(t, "rejected"))
 			expectError(t, "a change at a new node", err, cluster.CodeNoLeader, errs.UpgradeAdvice)
+			await(t, n.config.NodeID+" has the advice in its status", func(context.Context) error {
+				if got := n.Status().Unready; !strings.Contains(got, errs.UpgradeAdvice) {
+					return fmt.Errorf("got the reason %q", got)
+				}
+				return nil
+			})
 		}
 		awaitLevel(t, nodes, level)
 		stopAll(t, old)
@@ -147,10 +153,17 @@ func TestBlockedLeaderHandsOver(t *testing.T) {
 	})
 }
 
-// A member without a vote cannot take over, so the leader names it until it is stopped.
+// A member without a vote cannot take over, so the leader names it until it is stopped. The leader's first entry
+// after the outage leaves the level alone, even if that level has no entry for the end of an outage.
 func TestBlockedLeaderNamesTheOldMember(t *testing.T) {
+	for _, level := range []int{fsm.LevelLab - 1, fsm.LevelOldest - 1} {
+		t.Run(fmt.Sprintf("level %d", level), func(t *testing.T) { testBlockedLeaderNamesTheOldMember(t, level) })
+	}
+}
+
+func testBlockedLeaderNamesTheOldMember(t *testing.T, level int) {
 	simulate(t, func(t *testing.T) {
-		nodes := startEarlier(t, fsm.LevelOldest-1, func(c *cluster.Config) { c.NonVoter = c.NodeID == "n3" })
+		nodes := startEarlier(t, level, func(c *cluster.Config) { c.NonVoter = c.NodeID == "n3" })
 		// A founder has a vote until the leader demotes it, and could win the next election.
 		await(t, "all nodes know that n3 has no vote", func(context.Context) error {
 			for _, n := range nodes {
@@ -161,8 +174,9 @@ func TestBlockedLeaderNamesTheOldMember(t *testing.T) {
 			return nil
 		})
 		voters := nodes[:2]
-		stopAll(t, voters)
+		stopAll(t, nodes)
 		openUpgraded(voters...)
+		nodes[2].open()
 		leader := -1
 		await(t, "a new node has won the election", func(context.Context) error {
 			if leader = slices.IndexFunc(voters, func(n *testNode) bool { return n.Status().State == "leader" }); leader < 0 {
@@ -172,7 +186,7 @@ func TestBlockedLeaderNamesTheOldMember(t *testing.T) {
 		})
 		time.Sleep(time.Minute)
 		awaitAdvice(t, voters[leader], nodes[2].Status().RaftID+" (version old)")
-		awaitLevel(t, nodes, fsm.LevelOldest-1)
+		awaitLevel(t, nodes, level)
 		stopAll(t, nodes[2:])
 		wantServing(t, voters, "early")
 	})

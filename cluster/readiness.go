@@ -17,7 +17,7 @@ func (n *Node) CutOff() bool {
 func (n *Node) trialRead(ctx context.Context) error {
 	index, err := n.quorum.Index(ctx)
 	if err == nil {
-		_, err = n.replica.CaughtUp(ctx, index)
+		_, err = n.servingView(ctx, index)
 	}
 	return err
 }
