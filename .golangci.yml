@@ -107,16 +107,6 @@ linters:
         linters:
           - gosec
         text: 'G1(01|02|12|14|15)|G20[1-4]|G30[1-7]|G40[1-4]|G70[0-9]'
-      # The client's tests cover its deprecated calls too.
-      - path: ^client/.*_test\.go$
-        linters:
-          - staticcheck
-        text: SA1019
-      # What is deprecated because no node uses it stays available to tests and scripts.
-      - path: (_test\.go$|^scripts/)
-        linters:
-          - staticcheck
-        text: "SA1019: .*Only treenode's tests use this"
 
 formatters:
   enable:

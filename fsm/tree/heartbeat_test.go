@@ -38,9 +38,9 @@ func TestMissedHeartbeats(t *testing.T) {
 	if why, _ := cordoned.Service().Outage(mustFind(t, cordoned, "host")); why.Cordon == nil || why.SilentSince != 0 {
 		t.Errorf("heard again, but cordoned: %+v", why)
 	}
-	equal(t, "after the agent has ended", mustApply(t, silent, SetPulses{[]PulseOf{pulse(1, 0, now)}}).NumSilent(), 0)
+	equal(t, "after the agent has ended", mustApply(t, silent, SetPulses{[]PulseOf{pulse(1, 0, now)}}).silent.len(), 0)
 	gone := mustApply(t, silent, Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true})
-	equal(t, "silent after its removal", gone.NumSilent()+gone.NumPulses(), 1)
+	equal(t, "silent after its removal", gone.silent.len()+gone.NumPulses(), 1)
 }
 
 func TestInvalidPulseIsSkippedAlone(t *testing.T) {

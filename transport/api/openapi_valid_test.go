@@ -8,8 +8,6 @@ import (
 
 	"github.com/pb33f/libopenapi/datamodel"
 	"github.com/santhosh-tekuri/jsonschema/v6"
-
-	"github.com/treenode/treenode/transport/openapi"
 )
 
 // openAPI is the schema of OpenAPI 3.1, which leaves open what a schema in a document is,
@@ -66,7 +64,7 @@ func TestDocumentIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole := string(openapi.Document())
+	whole := string(documentFile(t))
 	for _, c := range []struct{ part, by, complaint string }{
 		{"", "", ""},
 		{`"3.1.0"`, `"3.0.0"`, "/openapi"},

@@ -136,7 +136,13 @@ func TestNetworkFaultThreshold(t *testing.T) {
 			if silent > 10 {
 				want = 0
 			}
-			if n := w.view.Tree.NumSilent(); n != want {
+			n := 0
+			for _, pulse := range w.view.Tree.Pulses() {
+				if pulse.SilentSince != 0 {
+					n++
+				}
+			}
+			if n != want {
 				t.Errorf("%d of 30 are taken for silent where %d are, want %d", n, silent, want)
 			}
 			a.depose()
