@@ -149,7 +149,7 @@ type lineHash [sha256.Size]byte
 // hash. It also returns the new line's hash.
 func appendLine(b []byte, prev lineHash, r *Record) ([]byte, lineHash, error) {
 	stored := *r
-	if r.Kind == Request { // older versions do not know Request, but ignore a Through
+	if r.Kind == Request { // format 1 has no kind for a Request, and its readers ignore a Through
 		stored.Kind = Through
 	}
 	text, err := json.Marshal(&stored)

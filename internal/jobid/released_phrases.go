@@ -2,8 +2,8 @@ package jobid
 
 import "strings"
 
-// Released nodes and programs say who has canceled a job only in these phrases, and look for the phrases in messages from
-// newer versions. So the phrases never change. Add no phrase here.
+// A job's stored record says who has canceled the job only in these phrases, and a waiting job takes them from a node's
+// message. So the phrases never change. Add no phrase here.
 const (
 	canceledPhrase = "canceled"
 	waitingPhrase  = "the waiting claim was "
