@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// Three kinds of errors have no Reason, and a text that never changes: those of released nodes, rejections
-// that the state stores with a request ID, and the plain response of a TLS port to HTTP. Released programs
-// look for the same phrases, so newer nodes keep them in their messages. Add no phrase here.
+// Two kinds of errors have no Reason, and a text that never changes: rejections that the state stores with a
+// request ID, and the plain response of a TLS port to HTTP. Add no phrase here.
 
 // Why returns e.Reason and e.Value. If the sender gave neither, it derives them from the message.
 func (e *Error) Why() (reason Reason, value string) {
@@ -18,14 +17,10 @@ func (e *Error) Why() (reason Reason, value string) {
 	text := strings.Replace(e.Message, strconv.Quote(value), "", 1) // the caller's own value may contain any phrase
 	has := func(phrase string) bool { return strings.Contains(text, phrase) }
 	switch {
-	case e.Code == CodeInvalid && has("no field "):
-		return ReasonUnknownField, value
 	case e.Code == CodeInvalid && strings.HasSuffix(e.Message, "is not a UUID"):
 		return ReasonNotUUID, value
 	case e.Code == CodeInvalid && has("A-Z"):
 		return ReasonInvalidName, value
-	case e.Code == CodeNotFound && has("there is no route "):
-		return ReasonUnknownRoute, e.Message[strings.Index(e.Message, "route ")+len("route "):]
 	case e.Code == CodeNothingFits && has("reserved"):
 		return ReasonReserved, ""
 	case e.Code != CodeDuplicateName && has("did you mean"):
@@ -36,14 +31,6 @@ func (e *Error) Why() (reason Reason, value string) {
 		return ReasonTLSRequired, ""
 	}
 	return "", ""
-}
-
-// NoLeader reports whether the node is not ready because it knows no leader.
-func (r Ready) NoLeader() bool {
-	if r.Code != "" {
-		return r.Code == CodeNoLeader
-	}
-	return strings.Contains(r.Reason, string(CodeNoLeader)+":")
 }
 
 // firstQuoted returns the first value that message quotes with %q, or "".

@@ -4,7 +4,7 @@ import "github.com/treenode/treenode/cluster/internal/waitqueue"
 
 // The reasons for which a claim gets no notice. Users read them after "because".
 const (
-	sparedDisobeys  = "its holder would not show a notice: it is another program, or an earlier release of treenode"
+	sparedDisobeys  = "its holder would not show a notice: it is another program"
 	sparedOuter     = "another job runs inside it"
 	sparedRestarted = "its idle time started anew with an extension, a new limit or a new leader"
 	sparedMayWork   = "one of its GPUs has worked within the limit, or its agent could not rule that out"

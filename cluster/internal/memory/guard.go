@@ -164,9 +164,8 @@ type survey struct {
 	// full has the IDs of the followers that are full, and notFull counts the others that have responded.
 	full    []string
 	notFull int
-	// successors have room, and would guard it as leaders. older counts the followers that report no rating.
+	// successors have room, and would guard it as leaders.
 	successors []raft.Server
-	older      int
 	warns      bool
 	// free is the least free memory that a follower has reported, or 0.
 	free int64
@@ -193,7 +192,7 @@ func (g *Guard) survey(ctx context.Context) survey {
 }
 
 func (s *survey) add(voter raft.Server, h peer.Hello) {
-	s.warns = s.warns || (h.Memory != "" && h.Memory != enough)
+	s.warns = s.warns || h.Memory != enough
 	if h.FreeMemory > 0 && (s.free == 0 || h.FreeMemory < s.free) {
 		s.free = h.FreeMemory
 	}
@@ -203,8 +202,6 @@ func (s *survey) add(voter raft.Server, h peer.Hello) {
 		return
 	case enough, low:
 		s.successors = append(s.successors, voter)
-	case "":
-		s.older++
 	}
 	s.notFull++
 }
@@ -218,5 +215,5 @@ func (s *survey) neededFull() *[]string {
 }
 
 func (s *survey) canReplaceLeader() bool {
-	return s.successors != nil && len(s.successors)+s.older > s.voters/2
+	return len(s.successors) > s.voters/2
 }

@@ -68,16 +68,16 @@ func TestLead(t *testing.T) {
 		wantSuccessor raft.ServerID
 	}{
 		"one full follower":         {0, []string{full, low}, nil, ""},
-		"one full, one older":       {0, []string{full, ""}, nil, ""},
+		"one full, one nearly full": {0, []string{full, nearlyFull}, nil, ""},
 		"two full followers":        {0, []string{full, full}, []string{"0", "1"}, ""},
 		"one full, one silent":      {0, []string{full, silent}, []string{"0"}, ""},
 		"two silent":                {0, []string{silent, silent}, nil, ""},
 		"two voters":                {0, []string{full}, []string{"0"}, ""},
 		"two full of five":          {0, []string{full, full, low, low}, nil, ""},
 		"alone":                     {70, nil, []string{"leader"}, ""},
-		"a small leader":            {70, []string{"", low}, []string{"leader"}, "1"},
+		"a small leader":            {70, []string{enough, low}, []string{"leader"}, "0"},
 		"all nearly full":           {70, []string{nearlyFull, nearlyFull}, []string{"leader"}, ""},
-		"a small leader among old":  {70, []string{"", ""}, []string{"leader"}, ""},
+		"a small leader, cut off":   {70, []string{silent, silent}, []string{"leader"}, ""},
 		"no majority that has room": {70, []string{enough, full}, []string{"leader"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

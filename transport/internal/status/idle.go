@@ -23,7 +23,7 @@ const (
 	exemptUnknown   = "the driver reports no utilization"
 	exemptSlow      = "nvidia-smi is too slow there; persistence mode makes it faster"
 	exemptDisplay   = "a display keeps the GPU slightly busy"
-	exemptUnwatched = "the agent cannot rule out short bursts of work, as with a display, a slow driver or an agent of an earlier release"
+	exemptUnwatched = "the agent cannot rule out short bursts of work, as with a display or a slow driver"
 	sparedEndless   = "the limit does not apply to a claim without an end"
 )
 

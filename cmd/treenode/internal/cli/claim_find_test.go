@@ -68,7 +68,7 @@ func TestClaimFindOnOlderNode(t *testing.T) {
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "invalid", "message": "there is no field \"find\" here", "field": "find"}}`)
+		_, _ = io.WriteString(w, `{"error": {"kind": "rejected", "code": "invalid", "message": "there is no field \"find\" here", "field": "find", "reason": "unknown_field", "value": "find"}}`)
 	}))
 	defer older.Close()
 	_, errs, code := run(t, "", "claim", "new", "--find", "VCPU=1", "--endpoint", older.URL)

@@ -190,20 +190,20 @@ func TestImportKeepsStartWithoutDetails(t *testing.T) {
 	}
 }
 
-func TestImportOfUserLimitsIntoOldVersionWritesNothing(t *testing.T) {
+func TestImportWritesNothingIfUserLimitsCannotBeRead(t *testing.T) {
 	l := newSmallLab(t)
 	l.expect("", "limit set --every-user duration=2h", 0)
 	file := filepath.Join(t.TempDir(), "export.jsonl")
 	l.expect("", "export "+file, 0)
-	old := &lab{t: t, store: clienttest.New(t)}
-	old.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
+	target := &lab{t: t, store: clienttest.New(t)}
+	target.store.Always(func(store http.Handler, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/user-limits" {
 			r.URL.Path = "/v1/unknown"
 		}
 		store.ServeHTTP(w, r)
 	})
-	old.expect("", "import --file "+file, cmdutil.ExitRejected, "nothing was written", "upgrade the target first")
-	old.expect("", "provider show node1_NUMA0", cmdutil.ExitRejected)
+	target.expect("", "import --file "+file, cmdutil.ExitRejected, "there is no route")
+	target.expect("", "provider show node1_NUMA0", cmdutil.ExitRejected)
 }
 
 func TestWhyShowsPersonAtProjectLimit(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
@@ -58,7 +57,7 @@ func listLimits(ctx context.Context, s *session.Session, project string) error {
 	var userLimits []wire.UserLimit
 	if project == "" && s.Format == "table" {
 		var err error
-		if userLimits, err = s.UserLimits(ctx, ""); err != nil && client.CodeOf(err) != wire.CodeNotFound {
+		if userLimits, err = s.UserLimits(ctx, ""); err != nil {
 			return err
 		}
 	}

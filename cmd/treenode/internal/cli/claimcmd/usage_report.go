@@ -43,7 +43,7 @@ func showReport(ctx context.Context, s *session.Session, since, until string) er
 	}
 	report, err := queryAuditingNode(ctx, s, func(ctx context.Context) (wire.UsageReport, error) { return s.UsageReport(ctx, from, to) })
 	if client.CodeOf(err) == wire.CodeNotFound {
-		return fmt.Errorf("the report needs a node of this version that keeps an audit log: %w", err)
+		return fmt.Errorf("the report needs a node that keeps an audit log: %w", err)
 	}
 	if err != nil {
 		return err

@@ -82,8 +82,6 @@ func testWebhook(ctx context.Context, s *session.Session, m wire.Member) (proble
 	switch {
 	case err == nil:
 		return result.Error, nil
-	case client.CodeOf(err) == wire.CodeNotFound:
-		return "its version has no webhook; upgrade it", nil
 	case client.IsRejected(err):
 		return "", err
 	}

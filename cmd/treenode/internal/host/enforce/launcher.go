@@ -75,7 +75,7 @@ func launch(fd int, runDir, claim string, args []string) {
 }
 
 // limitWarning returns a line that says what has become of the memory limit of the cgroup that a job has left, or "" if
-// that cgroup had no limit. A guard of an earlier release does not give that limit to the job's scope.
+// that cgroup had no limit. The job's scope lacks that limit if it has no memory controller.
 func limitWarning(origin string, left, inScope uint64) string {
 	if left == guard.Unlimited {
 		return ""

@@ -27,9 +27,6 @@ func (p *planner) obstacles() Obstacles {
 	}
 	found := Obstacles(slices.Clone(p.source.Faults))
 	report := func(format string, args ...any) { found = append(found, fmt.Sprintf(format, args...)) }
-	if p.known.LacksUserLimits && len(p.source.UserLimits) > 0 {
-		report("the source has user limits, which the target's version does not support: upgrade the target first")
-	}
 	classes := setOf(p.known.ResourceClasses, p.source.ResourceClasses, p.unknownNames.ResourceClasses)
 	traits := setOf(p.known.Traits, p.source.Traits, p.unknownNames.Traits)
 	names := map[string]string{}
