@@ -30,7 +30,7 @@ Usage: go run ./scripts/mutations [FLAG...]
 Examples:
   go run ./scripts/mutations                       # all: the campaign first, then the tests
   go run ./scripts/mutations -list
-  go run ./scripts/mutations -by test              # a few minutes, no privileges needed
+  go run ./scripts/mutations -by test              # over an hour, no privileges needed
   go run ./scripts/mutations -only no-dedupe,two-steps -seed 7 -duration 10s
   go run ./scripts/mutations -by campaign -runs 3 -o json > mutations.json
 
@@ -179,6 +179,8 @@ func check(ctx context.Context, o options, errs io.Writer) ([]result, error) {
 			return all, fmt.Errorf("%s: %w", m.name, err)
 		}
 		r.Seconds = time.Since(begin).Seconds()
+		// A full run takes hours, so what it has found must not depend on its end.
+		fmt.Fprintln(errs, " ", r.summary())
 		all = append(all, r)
 	}
 	return all, nil

@@ -127,6 +127,18 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestSummary(t *testing.T) {
+	for want, r := range map[string]result{
+		"caught in 3 s by campaign kill: lost":  {CaughtBy: byCampaign, Seconds: 3.2, How: "kill: lost"},
+		"NOT CAUGHT in 4 s: a: passed; b: none": {CaughtBy: byNothing, Seconds: 4, Tried: []string{"a: passed", "b: none"}},
+		"known miss: because":                   {CaughtBy: byNothing, Known: "because"},
+	} {
+		if got := r.summary(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestFailure(t *testing.T) {
 	for out, want := range map[string]string{
 		"=== RUN   TestX\n    x_test.go:3: a is b\n--- FAIL: TestX (0.00s)\n":         "x_test.go:3: a is b",

@@ -34,6 +34,17 @@ type result struct {
 // unexpectedMiss reports whether a mutation that should have been caught was not.
 func (r *result) unexpectedMiss() bool { return r.CaughtBy == byNothing && r.Known == "" }
 
+// summary describes the result in one line.
+func (r *result) summary() string {
+	switch {
+	case r.unexpectedMiss():
+		return fmt.Sprintf("NOT CAUGHT in %.0f s: %s", r.Seconds, strings.Join(r.Tried, "; "))
+	case r.CaughtBy == byNothing:
+		return "known miss: " + r.Known
+	}
+	return fmt.Sprintf("caught in %.0f s by %s %s", r.Seconds, r.CaughtBy, r.How)
+}
+
 func writeJSON(out io.Writer, all []result) error {
 	e := json.NewEncoder(out)
 	e.SetEscapeHTML(false) // the output is not HTML
