@@ -82,7 +82,7 @@ func testWebhook(ctx context.Context, s *session.Session, m wire.Member) (proble
 	switch {
 	case err == nil:
 		return result.Error, nil
-	case client.IsRejected(err):
+	case client.IsRejected(err) && client.CodeOf(err) != wire.CodeNotFound: // another service may have the member's address
 		return "", err
 	}
 	return err.Error(), nil
