@@ -9,7 +9,7 @@ import (
 
 // reportUnready adds the finding for a member that responds, but cannot serve.
 func reportUnready(m wire.Member, f *Findings) {
-	fix := "if the node is catching up, wait. Otherwise check that there is a leader, and that this node can connect to the leader's peer port"
+	fix := "if the message gives advice, follow it first. If the node is catching up, wait. Otherwise check that there is a leader, and that this node can connect to the leader's peer port"
 	if m.Stalled {
 		fix = "check that large packets reach " + m.Peer + " from the leader (the same MTU on both machines and on the switch), and see the node's log (with systemd: journalctl -u treenode)"
 	}
