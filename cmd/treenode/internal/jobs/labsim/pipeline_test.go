@@ -234,8 +234,10 @@ func (p *pipeline) repair(tasks []*pipelineTask, choice uint64) {
 	p.editCode()
 	switch choice % 4 {
 	case 2:
-		if len(tasks) > 1 && tasks[1].stage == tasks[0].stage { // the oldest failure is then the wrong one to replace
-			slices.Reverse(tasks[:2])
+		for i := 1; i < len(tasks); i++ {
+			if tasks[i].stage == tasks[i-1].stage { // the oldest failure is then the wrong one to replace
+				tasks[i], tasks[i-1] = tasks[i-1], tasks[i]
+			}
 		}
 		for _, t := range tasks {
 			p.submit(t)
