@@ -174,9 +174,8 @@ func testBlockedLeaderNamesTheOldMember(t *testing.T, level int) {
 			return nil
 		})
 		voters := nodes[:2]
-		stopAll(t, nodes)
+		stopAll(t, voters)
 		openUpgraded(voters...)
-		nodes[2].open()
 		leader := -1
 		await(t, "a new node has won the election", func(context.Context) error {
 			if leader = slices.IndexFunc(voters, func(n *testNode) bool { return n.Status().State == "leader" }); leader < 0 {
