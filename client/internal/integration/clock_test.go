@@ -65,11 +65,7 @@ func TestRequestIDsUseClusterTime(t *testing.T) {
 // The cluster's time can jump again between the rejection that reports it and the next request.
 func TestWaitOutlastsACorrectionOfClusterTime(t *testing.T) {
 	store := clienttest.New(t)
-	c, err := client.New([]string{store.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := connect(t, []string{store.URL})
 	must(c.Populate(t.Context(), wire.PopulateProvider{Name: "host", Inventories: map[string]wire.Inventory{"VCPU": {Total: 1}}}))(t)
 	rejections := make(chan wire.Error, 2)
 	rejections <- wire.Error{Kind: wire.Rejected, Code: wire.CodeRequestIDExpired, ClusterTime: time.Now().Add(time.Hour).UnixMilli()}
