@@ -51,6 +51,9 @@ func (e *Entry) Records() ([]Record, error) {
 	if entry.Kind == fsm.KindSetTime {
 		return []Record{e.setTimeRecord(entry)}, nil
 	}
+	if entry.Kind == fsm.KindLevel && len(e.Results) > 0 {
+		return []Record{e.separateRecord(entry)}, nil
+	}
 	all := make([]Record, len(entry.Commands))
 	for i, command := range entry.Commands {
 		cmd, err := fsm.DecodeCommand(command)
@@ -93,6 +96,16 @@ func (e *Entry) Records() ([]Record, error) {
 		r.addChanges(result.Touched)
 	}
 	return all, nil
+}
+
+// separateRecord returns the record of a raise to fsm.LevelSpaces that has given spaces to pools which overlap.
+func (e *Entry) separateRecord(entry fsm.Entry) Record {
+	r := Record{Kind: Change, Index: e.Index, Term: e.Term, Time: time.UnixMicro(int64(entry.At)).UTC(), Outcome: Applied, Ops: []string{"separate_pools"}}
+	for _, p := range e.Results[0].Touched.Providers() {
+		r.addTarget("provider", p.Name())
+	}
+	r.addChanges(e.Results[0].Touched)
+	return r
 }
 
 // joinTokenRecord returns the record of a join token change. The Raft log holds
