@@ -17,12 +17,13 @@ import (
 // any other command, it warns of work that is left to a daemon.
 func (c *reporter) checkDaemon(q wire.Question, daemons jobscript.Daemons) error {
 	command, err := submit.ContainerOf(q, c.args)
-	switch flags := c.session.Cmd.Flags(); {
-	case err != nil:
-		return cmdutil.Usagef("%w", err)
-	case command == nil:
+	flags := c.session.Cmd.Flags()
+	switch usesClaim := c.flags != nil && c.flags.existing != ""; {
+	case usesClaim, command == nil && err == nil:
 		c.daemons = daemons
 		c.warnOfDaemon()
+	case err != nil:
+		return cmdutil.Usagef("%w", err)
 	case flags.Changed("grace") || flags.Changed("requeue"):
 		if text := jobscript.GraceWarning(command); text != "" {
 			warn(c.session, "%s", text)

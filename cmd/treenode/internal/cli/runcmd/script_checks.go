@@ -60,7 +60,9 @@ func (o *claimFlags) lacksGPUs() bool {
 
 // checkSelections refuses a job whose script could use the GPU of another job. args are the job's command.
 func checkSelections(ctx context.Context, s *session.Session, flags *claimFlags, q wire.Question, args []string, selections []jobscript.Selection) error {
-	if command, err := submit.ContainerOf(q, args); command != nil || err != nil || len(selections) == 0 { // such a container has its own checks
+	command, err := submit.ContainerOf(q, args)
+	getsJobGPUs := (command != nil || err != nil) && submit.AsksForGPUs(q) // such a container has its own checks
+	if getsJobGPUs || len(selections) == 0 {
 		return nil
 	}
 	if overrides, _ := s.Cmd.Flags().GetBool(noChecksFlag); overrides {

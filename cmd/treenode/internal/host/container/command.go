@@ -76,10 +76,12 @@ func parseOptions(args []string) (options []option, rest []string) {
 type Command struct {
 	// docker is the program with its global options.
 	docker []string
-	// options are those of "run", except the ones that select GPUs.
+	// options are those of "run". UseJobGPUs removes the ones that select GPUs.
 	options []option
 	// operands are the image and its arguments.
 	operands []string
+	// usesJobGPUs is set by UseJobGPUs.
+	usesJobGPUs bool
 	// gpuFields are the fields of --gpus that do not select GPUs, such as capabilities.
 	gpuFields []string
 	// usesCDI is set if the container gets its GPUs through the Container Device Interface.
@@ -104,27 +106,39 @@ func Parse(args []string) (*Command, error) {
 	if len(operands) == 0 || operands[0] == "" || operands[0][0] == '-' {
 		return nil, errors.New("docker run: the image is missing")
 	}
-	c.operands = operands
+	c.options, c.operands = options, operands
 	for _, o := range options {
-		if err := c.add(o); err != nil {
-			return nil, fmt.Errorf("docker run %s: %w", strings.Join(o.args(), " "), err)
+		switch {
+		case (o.name == "-d" || o.name == "--detach") && o.isOn():
+			return nil, o.reject(errors.New("the job would end at once, and stop its container. Leave --detach out; \"treenode submit\" runs a job in the background"))
+		case o.name == "--restart" && o.value != "no":
+			return nil, o.reject(errors.New("the container could start again after its job has ended. Leave the option out"))
 		}
 	}
 	return c, nil
+}
+
+func (o option) reject(err error) error {
+	return fmt.Errorf("docker run %s: %w", strings.Join(o.args(), " "), err)
+}
+
+// UseJobGPUs makes the job's GPUs replace those that the options ask for. It returns an error if the options name particular
+// GPUs. A job without GPUs has none to put in their place, and so does not call it.
+func (c *Command) UseJobGPUs() error {
+	options := c.options
+	c.options, c.usesJobGPUs = nil, true
+	for _, o := range options {
+		if err := c.add(o); err != nil {
+			return o.reject(err)
+		}
+	}
+	return nil
 }
 
 var errChoosesGPUs = errors.New("the container gets the job's GPUs, and cannot choose others. Leave the option out")
 
 func (c *Command) add(o option) error {
 	switch o.name {
-	case "-d", "--detach":
-		if o.isOn() {
-			return errors.New("the job would end at once, and stop its container. Leave --detach out; \"treenode submit\" runs a job in the background")
-		}
-	case "--restart":
-		if o.value != "no" {
-			return errors.New("the container could start again after its job has ended. Leave the option out")
-		}
 	case "--gpus":
 		return c.addGPURequest(o.value)
 	case "--device":

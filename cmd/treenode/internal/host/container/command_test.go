@@ -15,6 +15,8 @@ func TestCommandGetsTheGPUsOfItsJob(t *testing.T) {
 	)
 	for _, c := range []struct{ env, command, want string }{
 		{nvidia, "docker run img", "docker run " + added + "img"},
+		{"CUDA_VISIBLE_DEVICES= TREENODE_IDS_CUSTOM_VLAN=7", "docker run img", "docker run --env TREENODE_IDS_CUSTOM_VLAN=7 " + label + "img"},
+		{"CUDA_VISIBLE_DEVICES=1", "docker run --gpus device=1 -e CUDA_VISIBLE_DEVICES img", "docker run --gpus device=1 -e CUDA_VISIBLE_DEVICES " + label + "img"},
 		{nvidia, "docker run --gpus all --rm img train -d --gpus 4", "docker run --rm " + added + "img train -d --gpus 4"},
 		{nvidia, "/bin/docker -D -c run container run --gpus=1 -- img", "/bin/docker -D -c run run " + added + "img"},
 		{nvidia, "docker run -itv/a:/d -eA=b -w=/d --name -d -d=false img", "docker run -i -t -v /a:/d -e A=b -w /d --name -d -d=false " + added + "img"},
@@ -39,8 +41,11 @@ func TestCommandGetsTheGPUsOfItsJob(t *testing.T) {
 		},
 	} {
 		command, err := Parse(strings.Fields(c.command))
-		if command == nil {
-			t.Fatalf("%s: got no command and the error %v, want a command", c.command, err)
+		if command != nil && hasGPUs(strings.Fields(c.env)) {
+			err = command.UseJobGPUs()
+		}
+		if command == nil || err != nil {
+			t.Fatalf("%s: got the error %v, want a command", c.command, err)
 		}
 		args := command.argsFor(strings.Fields(c.env + " TREENODE_CONSUMER=c"))
 		if got := strings.Join(args, " "); got != c.want {
@@ -56,7 +61,7 @@ func TestParseRejectsWhatWouldLeaveTheJob(t *testing.T) {
 		"-e NVIDIA_VISIBLE_DEVICES=3 img", "-eCUDA_VISIBLE_DEVICES=3 img", "--device /dev/nvidia1:/dev/nvidia0 img", "--device nvidia.com/gpu=0 img",
 		"--device /dev/dri/renderD129 img", "--env ROCR_VISIBLE_DEVICES=1 img", "--rm --gpus all --gpus device=1 img",
 	} {
-		if _, err := Parse(strings.Fields("docker run " + args)); err == nil {
+		if command, err := Parse(strings.Fields("docker run " + args)); err == nil && command.UseJobGPUs() == nil {
 			t.Errorf("docker run %s: got no error, want one", args)
 		}
 	}
@@ -88,6 +93,26 @@ func TestCheckBackground(t *testing.T) {
 		}
 		if err := command.CheckBackground(c.hasParts); (err != nil) != c.rejected {
 			t.Errorf("%s, with parts %v: got the error %v, want an error: %v", c.options, c.hasParts, err, c.rejected)
+		}
+	}
+}
+
+func TestGPURequestOfAMD(t *testing.T) {
+	for options, want := range map[string]GPURequest{
+		"--device /dev/kfd --device /dev/dri":                {Option: "--device /dev/dri", IsAMD: true},
+		"--device /dev/kfd --privileged":                     {Option: "--device /dev/kfd", IsAMD: true},
+		"--device=amd.com/gpu=0":                             {Option: "--device amd.com/gpu=0", IsAMD: true},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=all":           {Option: "-e AMD_VISIBLE_DEVICES=all", IsAMD: true},
+		"--env AMD_VISIBLE_DEVICES":                          {Option: "--env AMD_VISIBLE_DEVICES", IsAMD: true},
+		"--gpus all --runtime amd":                           {Option: "--gpus all", IsAMD: true},
+		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES=1": {Option: "--device amd.com/gpu=all", Limit: "1", IsAMD: true},
+		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES":   {},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=none":          {},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=":              {},
+		"--runtime=amd --device /dev/kfd":                    {},
+	} {
+		if got := GPURequestOf(strings.Fields("docker run "+options+" img"), "?"); got != want {
+			t.Errorf("%s: got %+v, want %+v", options, got, want)
 		}
 	}
 }

@@ -24,10 +24,10 @@ type Job struct {
 
 // Run calls run, which must behave like process.Supervisor.Run. It returns once the job's containers have ended too.
 func (j Job) Run(c process.Command, control process.Control, run func(process.Command, process.Control) (process.Result, error)) (process.Result, error) {
-	if !hasGPUs(c.Env) {
-		return run(c, control)
-	}
 	command, err := Parse(c.Args)
+	if command != nil && hasGPUs(c.Env) {
+		err = command.UseJobGPUs()
+	}
 	if err != nil {
 		return process.Result{}, &process.StartError{Code: process.CodeFailed, Name: c.Args[0], Err: err}
 	}
@@ -57,7 +57,7 @@ func (j Job) Run(c process.Command, control process.Control, run func(process.Co
 	}
 	defer dismiss()
 	// Podman 4 ignores --gpus, and Podman 5 cannot read a selection of devices there.
-	command.usesCDI = command.usesCDI || containers.isPodman()
+	command.usesCDI = command.usesCDI || (command.usesJobGPUs && containers.isPodman())
 	c.Args = command.argsFor(c.Env)
 	j.Show(command.redacted().argsFor(c.Env))
 	result, err := run(c, control)

@@ -14,7 +14,7 @@ func TestContainerThatEndsDuringAShutdownIsTerminated(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	env := []string{"PATH=" + dir, "CUDA_VISIBLE_DEVICES=0", "TREENODE_PART=1"}
+	env := []string{"PATH=" + dir, "TREENODE_PART=1"}
 	for _, c := range []struct {
 		command      string
 		code         int

@@ -25,7 +25,7 @@ func TestRedactedCommandHasNoSecrets(t *testing.T) {
 		{"run|img|sh|doc.go|--api-key|s3cret", "run img sh doc.go HIDDEN"},
 	} {
 		command, err := Parse(strings.Split("docker|"+c.args, "|"))
-		if command == nil {
+		if command == nil || command.UseJobGPUs() != nil {
 			t.Fatalf("%s: got no command and the error %v, want a command", c.args, err)
 		}
 		original := command.argsFor(env)

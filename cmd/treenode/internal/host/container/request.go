@@ -8,6 +8,12 @@ import (
 
 // This file finds the GPUs that a "docker run" asks for, if treenode cannot rewrite it.
 
+// AMD's Container Toolkit gives a container the GPUs that its runtime finds in amdVisible, or that a device with amdCDIPrefix names.
+const (
+	amdVisible   = "AMD_VISIBLE_DEVICES"
+	amdCDIPrefix = "amd.com/gpu="
+)
+
 // GPURequest is what gives a container GPUs.
 type GPURequest struct {
 	// Option is the option with its value, or "" if the container gets no GPUs of this machine.
@@ -37,22 +43,27 @@ func GPURequestOf(args []string, unknown string) (r GPURequest) {
 			return o.name == "--gpus" && o.value != "all" && !strings.Contains(o.value, "device=")
 		})...)
 	}
-	variables, usesRuntime := map[string]string{}, filepath.Base(args[0]) == "nvidia-docker"
+	run, variables := &Command{options: options}, map[string]string{}
 	for _, o := range options {
 		switch isDevice := o.name == "--device"; {
 		case o.name == "-e" || o.name == "--env":
 			name, value, _ := strings.Cut(o.value, "=")
 			variables[name] = value
-		case o.name == "--runtime":
-			usesRuntime = o.value == "nvidia"
-		case isDevice && strings.HasPrefix(o.value, "/dev/dri"):
+			if name == amdVisible && value != "none" && value != "void" && !strings.HasSuffix(o.value, "=") {
+				r = GPURequest{Option: o.name + " " + o.value, IsAMD: true}
+			}
+		case isDevice && (strings.HasPrefix(o.value, "/dev/dri") || strings.HasPrefix(o.value, amdCDIPrefix)),
+			isDevice && strings.HasPrefix(o.value, "/dev/kfd") && run.last("--privileged").isOn():
 			r.IsAMD = true
 			r.Option = o.name + " " + o.value
 		case o.name == "--gpus", isDevice && isOneGPU(o.value):
 			r = GPURequest{Option: o.name + " " + o.value}
 		}
 	}
-	if chosen, isSet := variables[nvidiaVisible]; usesRuntime && r.Option == "" {
+	runtime := run.last("--runtime").value
+	r.IsAMD = r.IsAMD || (r.Option != "" && runtime == "amd")
+	usesNVIDIA := runtime == "nvidia" || (runtime == "" && filepath.Base(args[0]) == "nvidia-docker")
+	if chosen, isSet := variables[nvidiaVisible]; usesNVIDIA && r.Option == "" {
 		switch {
 		case !isSet: // the images for CUDA ask for all GPUs
 			r.Option = "--runtime nvidia"

@@ -16,7 +16,7 @@ const (
 	pollInterval = 250 * time.Millisecond
 	// callTimeout limits one call of docker.
 	callTimeout = 10 * time.Second
-	// maxOutage is how long a job keeps its GPUs while the daemon does not respond. The job must still report its end
+	// maxOutage is how long a job keeps its claim while the daemon does not respond. The job must still report its end
 	// within the 90 seconds that systemd allows at a shutdown.
 	maxOutage = time.Minute
 	// killTimeout is how long a container may outlast SIGKILL before the user is told.
@@ -151,5 +151,5 @@ func describeSurvivor(id, state string, err error) string {
 	if err != nil {
 		detail += "; " + err.Error()
 	}
-	return fmt.Sprintf("warning: SIGKILL has not ended the job's container (%s). The job keeps its GPUs until the container is gone: docker rm --force %s", detail, id)
+	return fmt.Sprintf("warning: SIGKILL has not ended the job's container (%s). The job keeps its claim until the container is gone: docker rm --force %s", detail, id)
 }

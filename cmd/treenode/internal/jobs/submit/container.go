@@ -12,13 +12,22 @@ import (
 
 // This file has the rules for jobs whose command is "docker run".
 
-// ContainerOf returns the "docker run" of a job that asks for GPUs of its own, or nil for any other job.
-func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
+// AsksForGPUs reports whether a question is for a claim with GPUs.
+func AsksForGPUs(q wire.Question) bool {
 	hasGPU := func(g wire.Group) bool { return devicelock.HasGPU(g.Resources) }
-	if (q.GPUs == nil || q.GPUs.Count == 0) && !slices.ContainsFunc(q.Groups, hasGPU) {
-		return nil, nil
+	return (q.GPUs != nil && q.GPUs.Count > 0) || slices.ContainsFunc(q.Groups, hasGPU)
+}
+
+// ContainerOf returns the "docker run" of a job that makes a claim of its own, or nil if the job has another command.
+func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
+	command, err := container.Parse(args)
+	if command != nil && AsksForGPUs(q) {
+		err = command.UseJobGPUs()
 	}
-	return container.Parse(args)
+	if err != nil {
+		return nil, err
+	}
+	return command, nil
 }
 
 // ImageFinder returns a Caller.ImageOf that asks this machine's Docker.

@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,19 +92,19 @@ func countGPUs(ctx context.Context, c *client.Client, host wire.HostStatus) (cou
 }
 
 func (p Placement) refusalOn(host wire.HostStatus, counts gpuCounts, selections []jobscript.Selection) error {
-	var reasons []error
+	var reasons []string
 	for _, s := range selections {
 		reachable := counts.others
-		if s.IsAMD {
+		if s.IsAMD || (s.IsOutside && reachable == 0) { // on a machine with only AMD's GPUs, "docker run --gpus" selects those
 			reachable = counts.amd
 		}
 		isConfined := host.UUID == p.Confining && !s.IsOutside
-		if reachable > p.GPUs && !isConfined {
-			reasons = append(reasons, errors.New(s.Reason))
+		if reachable > p.GPUs && !isConfined && !slices.Contains(reasons, s.Reason) {
+			reasons = append(reasons, s.Reason)
 		}
 	}
 	if len(reasons) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w.\nThe job claims %s, and may run on %s, which has %d", errors.Join(reasons...), phrase.Count(p.GPUs, "GPU"), host.Name, counts.amd+counts.others)
+	return fmt.Errorf("%s.\nThe job claims %s, and may run on %s, which has %d", strings.Join(reasons, "\n"), phrase.Count(p.GPUs, "GPU"), host.Name, counts.amd+counts.others)
 }
