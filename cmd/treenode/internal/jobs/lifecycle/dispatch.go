@@ -204,7 +204,7 @@ func (r *runner) offer(ctx context.Context) (State, error) {
 	}
 	claim, ok := r.held.Offer()
 	switch {
-	case isOutage(err) || (err == nil && !ok):
+	case isOutage(err), MayRegainAccess(err, r.FixedToken), err == nil && !ok:
 		return Waiting, r.refuse(ctx, nil)
 	case err != nil:
 		return "", err
@@ -267,9 +267,9 @@ func (r *runner) revoke(ctx context.Context, offer client.Offer, declined bool) 
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), revokeTimeout)
 		err := r.held.Revoke(attempt, offer)
 		cancel()
-		awaitsToken := client.CodeOf(err) == wire.CodeUnauthenticated && !r.FixedToken
+		mayPass := isOutage(err) || MayRegainAccess(err, r.FixedToken)
 		givesUp := declined && r.remainingWait() == 0
-		if !(isOutage(err) || awaitsToken) || givesUp || !sleep.For(ctx, minBackoff) {
+		if !mayPass || givesUp || !sleep.For(ctx, minBackoff) {
 			return err
 		}
 	}

@@ -264,6 +264,22 @@ func TestWaiterOutlastsRejectedToken(t *testing.T) {
 	})
 }
 
+func TestJobsOutlastANodeThatDoesNotAdmitTheirUser(t *testing.T) {
+	simulate(t, func(_ *testing.T, b *box) {
+		first := b.start(nil).awaitState(Running)
+		waiter := b.start(func(s *runArgs) { s.FixedToken = true })
+		time.Sleep(time.Second)
+		b.store.Always(clienttest.Refuse(wire.CodeNotAdmitted))
+		waiter.awaitWarning("admits you again")
+		b.start(nil).wantEnd(process.CodeFailed) // this job never had a place in the queue
+		time.Sleep(5 * time.Minute)
+		b.store.Always(nil)
+		close(first.exit)
+		first.wantEnd(0)
+		waiter.awaitState(Running)
+	})
+}
+
 // The agent recognizes a job on an existing claim by the PID in the claim's details.
 func TestNextJobStaysOnExistingClaim(t *testing.T) {
 	simulate(t, func(t *testing.T, b *box) {
