@@ -35,6 +35,8 @@ var (
 	// knownToken matches keys and tokens whose issuers give them a fixed form.
 	knownToken = lazyregexp.New(`-----BEGIN [A-Z ]*PRIVATE KEY|hooks\.slack\.com/services/|discord(app)?\.com/api/webhooks/|` +
 		`(^|[\s=:"'])((hf|gh[oprsu])_[A-Za-z0-9]{30}|(tn_|github_pat_|sk-|xox[a-z]-)[\w-]{30}|glpat-[\w-]{20}|AKIA[A-Z0-9]{16}|eyJ[\w-]+\.eyJ)`)
+	// randomToken matches text in the alphabets of tokens, with a part that is longer than most words.
+	randomToken = lazyregexp.New(`^[\w.+/=:~|-]*[A-Za-z0-9]{12}[\w.+/=:~|-]*$`)
 	// embeddedSecret matches a secret within a URL, a connection string or a list of options. Its groups have the text that
 	// precedes the secret.
 	embeddedSecret = lazyregexp.New(`(?i)(://[^\s/:@]*:)(?:[^\s/]+|[0-9]*[^\s@/0-9][^\s@]*)@|(https?://)[^\s/:@]{16,}@|^([\w.-]+:)[^\s/@]+@|` +
@@ -84,7 +86,13 @@ func IsOwnVariable(name string) bool {
 func IsCredential(name, value string) bool {
 	words := telling(name)
 	return isSecret(name, value) && !hasEmbeddedSecret(value) &&
-		(isPassword(words) || credentialName.MatchString(words) || knownToken.MatchString(value))
+		(isPassword(words) || knownToken.MatchString(value) || (credentialName.MatchString(words) && canBeToken(value)))
+}
+
+// canBeToken tells a token from a setting with a similar name, such as the word that a model learns in TRIGGER_TOKEN.
+func canBeToken(value string) bool {
+	isLong := len(value) >= 32 || (len(value) >= 16 && strings.ContainsAny(value, "0123456789"))
+	return isLong && randomToken.MatchString(value)
 }
 
 // keptChecksum returns what an ended order keeps of a secret value. 16 bits are of no help in finding a random key. They would

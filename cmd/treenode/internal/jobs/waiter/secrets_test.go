@@ -9,8 +9,8 @@ func TestSecretsAreKnownByNameOrValue(t *testing.T) {
 	random := strings.Repeat("a1B2", 10)
 	for want, settings := range map[string][]string{
 		"credential": {
-			"HF_TOKEN=abc", "WANDB_API_KEY=" + random, "AWS_SECRET_ACCESS_KEY=/" + random, "PGPASSWORD=1234", "DB_PASS=hunter2", "MYSQL_PWD=123456",
-			"SSHPASS=x", "smtp_passwd=x", "GPG_PASSPHRASE=a b", "REDISCLI_AUTH=abc", "GITHUB_PAT=abc", "OS_PASSWORD=x", "API_KEY=123456789012",
+			"HF_TOKEN=hf_" + random, "CI_TOKEN=6f1c0e52-7b1d-4c3a-9d27-0a5be4f1c9d3", "WANDB_API_KEY=" + random, "AWS_SECRET_ACCESS_KEY=/" + random, "PGPASSWORD=1234", "DB_PASS=hunter2", "MYSQL_PWD=123456",
+			"SSHPASS=x", "smtp_passwd=x", "GPG_PASSPHRASE=a b", "REDISCLI_AUTH=" + random, "GITHUB_PAT=" + random, "OS_PASSWORD=x", "API_KEY=1234567890123456",
 			"OPENAI=sk-" + random, "HUB=hf_" + random, "DEPLOY=-----BEGIN OPENSSH PRIVATE KEY-----", "ALERTS=https://hooks.slack.com/services/T/B/x",
 		},
 		"other secret": {
@@ -18,6 +18,8 @@ func TestSecretsAreKnownByNameOrValue(t *testing.T) {
 			"INDEXES=https://a.example/simple https://ann:pw@b.example", "REMOTE=https://" + random + "@git.example/x", "DSN=host=db password=pw",
 			"JDBC=jdbc:mysql://db/x?user=a&password=pw", "ODBC=Server=db;Pwd=pw", "JAVA_OPTS=-Dhttp.proxyPassword=pw", "BLOB=https://x/y?sv=1&sig=" + random,
 			`CONFIG={"password": "pw"}`, "HEADERS=Authorization=Bearer " + random, "ARGS=--api-key " + random, "SORT_KEY=loss", "PASS=forward", "OS_PROJECT_NAME=lab", "TREENODE_FOR=1h",
+			"TRIGGER_TOKEN=sks", "TRIGGER_TOKEN=<supercalifragilistic2>", "INSTANCE_TOKEN=ohwx_golden_retriever_in_the_park_v2", "STYLE_TOKEN=WatercolorPainting",
+			"START_TOKEN=<|reserved_special_token_10|>", "KEY=validation_loss", "SECRET_WORD=banana", "PAT=*.csv",
 		},
 		"setting": {
 			"LR=0.003", "MAX_TOKENS=512", "MAX_TOKENS=128k", "TOTAL_TOKENS=10000000000", "TOKEN_DROPOUT=1e-3", "KEY_DIM=64", "HF_TOKEN=", "USE_PASSWORD=false",
