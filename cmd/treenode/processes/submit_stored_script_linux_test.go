@@ -35,3 +35,16 @@ func TestStoredShellScriptReachesAnotherMachine(t *testing.T) {
 		echo 'echo new >>ran' >job.sh; treenode uncordon gpu-2; treenode wait s`)
 	l.expectRan(t, "old-job.sh")
 }
+
+func TestSuccessorDoesNotRunTheScriptThatItsPredecessorHasReplaced(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `echo 'echo old >>ran' >final.sh; echo 'echo new >>ran' >best.sh; touch -d yesterday best.sh
+		treenode submit --cpus 1 --name search -- sh -c 'until [ -e go ]; do sleep 0.1; done; mv best.sh final.sh'
+		treenode submit --gpus 1 --name final --after search -- sh final.sh
+		for n in 1 2; do echo "echo $n >>ran" >loop.sh; treenode submit --gpus 1 --name loop --after search -- sh loop.sh; done
+		touch go; treenode wait loop`)
+	l.expectOutput(t, "treenode wait final || treenode jobs final", "canceled", "--script present")
+	l.must(t, "work", "treenode retry final; treenode wait final")
+	l.expectRan(t, "1", "2", "new")
+}

@@ -72,7 +72,7 @@ func NewRetry() *cobra.Command {
 	addNoChecksFlag(cmd, &r.noChecks)
 	cmd.Flags().BoolVar(&r.options.NewCopy, copyFlag, false, "run from a new copy of the project as it is now (default: from the job's earlier copy, if it had one)")
 	cmd.Flags().StringSliceVar(&r.options.PresentVariables, "env", nil, "take the variables with these `names` from your environment, or unset them if it lacks them; ALL takes all")
-	cmd.Flags().StringVar((*string)(&r.options.Script), "script", "", "the `version` of a script that has changed: present or submitted (default: present, unless it was rewritten for another job)")
+	cmd.Flags().StringVar((*string)(&r.options.Script), "script", "", "the `version` of a script that has changed: present or submitted (default: present, unless another job has another version)")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the new IDs")
 	cmd.Flags().StringVar(&flags.dir, "run-dir", devicelock.Default, runDirUsage)
 	cmdutil.AddStateFlag(cmd, &r.options.States, submit.RetriedStates)

@@ -3,8 +3,6 @@ package submit
 import (
 	"bytes"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
@@ -59,7 +57,7 @@ func (b *Batch) findShellScript(job *order.Job) *order.ShellScript {
 	key := scriptKey{path, location.IsProgram()}
 	file, isRead := b.shellScripts[key]
 	if !isRead {
-		switch text := readScript(path); {
+		switch text := waiter.ReadScript(path); {
 		case text == nil:
 		case location.CanStore(text):
 			file = b.AddFile(text)
@@ -87,22 +85,4 @@ func (b *Batch) CheckScriptSizes() error {
 		}
 	}
 	return nil
-}
-
-// readScript returns nil for a file that is missing, empty or not a regular file. An earlier job may still write it. Of a file
-// that is too large to store, it returns one byte more than the limit.
-func readScript(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer file.Close() //nolint:errcheck // it was only read
-	text, err := io.ReadAll(io.LimitReader(file, jobscript.MaxStoredBytes+1))
-	if err != nil || len(text) == 0 {
-		return nil
-	}
-	return text
 }
