@@ -42,6 +42,22 @@ func TestGivingUpInOutageLeavesLockFree(t *testing.T) {
 	}
 }
 
+// The first claim ends with an unknown outcome, because its retry is rejected. The second is certainly not applied.
+func TestErrorDoesNotDenyAnEarlierClaim(t *testing.T) {
+	for _, maxWait := range []time.Duration{0, lock.NoWait} {
+		withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
+			store.Next(clienttest.LostAnswer, clienttest.Refuse(client.CodeUnauthenticated))
+			store.Always(clienttest.NotApplied)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			err := lock.Do(ctx, c, "a", lock.Options{MaxWait: maxWait}, doNothing)
+			wantError(t, err, context.DeadlineExceeded)
+			wantError(t, err, client.ErrOutcomeUnknown)
+			wantFreeSoon(t, store, c)
+		})
+	}
+}
+
 func TestDelayedRequestOfCanceledCallTakesNoLock(t *testing.T) {
 	withStore(t, func(t *testing.T, store *clienttest.Store, c *client.Client) {
 		ctx, cancel := context.WithCancel(t.Context())

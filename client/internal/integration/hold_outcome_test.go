@@ -1,0 +1,109 @@
+package integration
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func taskClaim() wire.FindClaim {
+	f := gpus(1)
+	f.Consumers = []string{taskUUID}
+	return f
+}
+
+func TestHoldDoesNotDenyAClaimThatItCannotRenew(t *testing.T) {
+	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeUnauthenticated} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			r.nodes[0].Next(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+				store.ServeHTTP(w, q)
+				time.Sleep(12 * time.Second)
+			})
+			r.fail(says(code))
+			o := client.HoldOptions{Lease: 15 * time.Second, BypassQueue: true}
+			e := wantError(t, errorOf(c.Hold(within(t, time.Minute), taskClaim(), o)), wire.Unknown, wire.CodeOutcomeUnknown)
+			if errors.Is(e, client.ErrNotApplied) || errors.Is(e, client.ErrRejected) || !r.has(taskUUID) {
+				t.Errorf("%s: got %v and a claim: %t, want only an unknown outcome, and the claim", code, e, r.has(taskUUID))
+			}
+
+			again := client.WithRequestID(t.Context(), e.RequestID)
+			r.nodes[0].Always(says(wire.CodeNoLeader))
+			wantError(t, errorOf(c.Hold(again, taskClaim(), o)), wire.Unknown, wire.CodeOutcomeUnknown)
+			r.nodes[0].Always(nil)
+			ok(t, must(c.Hold(again, taskClaim(), o))(t).Release(t.Context()))
+		}, longBackoff, client.WithAttemptTimeout(20*time.Second))
+	}
+}
+
+func TestRepeatOfAnUnknownWriteDoesNotDenyIt(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		ctx := client.WithRequestID(t.Context(), requestIDOfNow())
+		r.nodes[0].Always(says(wire.CodeNoLeader))
+		wantError(t, errorOf(c.ClaimFound(ctx, taskClaim())), wire.NotApplied, wire.CodeNoLeader)
+		r.nodes[0].Next(lost)
+		wantError(t, errorOf(c.ClaimFound(ctx, taskClaim())), wire.Unknown, wire.CodeOutcomeUnknown)
+		e := wantError(t, errorOf(c.ClaimFound(ctx, taskClaim())), wire.Unknown, wire.CodeOutcomeUnknown)
+		if !errors.Is(e, client.ErrNoLeader) || !errors.Is(e, context.DeadlineExceeded) {
+			t.Errorf("got %v, want an error that matches its causes", e)
+		}
+	}, longBackoff)
+}
+
+// The backup has the claim whose response was lost, and the restored cluster has no leader yet.
+func TestHoldDoesNotDenyAClaimThatARestoreMayHaveKept(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		r.nodes[0].Next(func(store http.Handler, _ http.ResponseWriter, q *http.Request) {
+			store.ServeHTTP(httptest.NewRecorder(), q)
+			r.nodes[0].Node.Cluster = "restored"
+			panic(http.ErrAbortHandler)
+		}, r.serve)
+		r.nodes[0].Always(says(wire.CodeNoLeader))
+		_, err := c.Hold(within(t, 20*time.Second), taskClaim(), client.HoldOptions{Wait: -1, Persistent: true})
+		wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)
+	}, longBackoff)
+}
+
+func TestTakeOverDoesNotDenyAnEarlierAttempt(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		h := holdTask(t, c, client.HoldOptions{})
+		offer, _ := h.Offer()
+		h.Abandon()
+		// The rejection ends the first attempt, whose outcome is then unknown.
+		r.nodes[0].Next(lost, says(wire.CodeUnauthenticated))
+		r.nodes[0].Always(says(wire.CodeNoLeader))
+		_, err := c.TakeOver(within(t, 5*time.Second), offer, wire.FindClaim{}, client.HoldOptions{})
+		wantError(t, err, wire.Unknown, wire.CodeOutcomeUnknown)
+	}, longBackoff)
+}
+
+func TestHoldFollowsItsIDIntoAnotherPool(t *testing.T) {
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		const class = "IPV4_ADDRESS"
+		pool := func(name, ids string) wire.PopulateProvider {
+			return wire.PopulateProvider{Name: name, Inventories: map[string]wire.Inventory{class: {IDs: ids}}}
+		}
+		must(c.Populate(t.Context(), pool("old", "100-109")))(t)
+		one := map[string]int64{class: 1}
+		h := must(c.Hold(t.Context(), wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: one}}}}, client.HoldOptions{}))(t)
+		must(c.Populate(t.Context(), pool("new", "100-104")))(t)
+		moveTo := func(id string) {
+			allocation := wire.Allocation{Provider: "new", Resources: one, IDs: map[string][]string{class: {id}}}
+			must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: h.Chosen().Consumer, Allocations: []wire.Allocation{allocation}}))(t)
+			time.Sleep(15 * time.Second)
+		}
+		moveTo("100")
+		if got := h.Chosen(); isLost(h) || got.Allocations[0].Name != "new" || !slices.Equal(got.IDs(class), []string{"100"}) {
+			t.Errorf("got %+v and the error %v, want the id 100 of the new pool", got, h.Err())
+		}
+		if moveTo("101"); !isLost(h) {
+			t.Error("got a hold that goes on with another id, want it lost")
+		}
+	})
+}
