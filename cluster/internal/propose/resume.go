@@ -76,6 +76,9 @@ func (pr *Proposer) checkLimitsAndCordons(r *tree.ExpiredClaim, claim tree.Txn) 
 			_, _ = batch.Apply(now, tree.Txn{Ops: []tree.Op{tree.Resume{Consumer: id}}}, nil) // if it fails, it counts for nothing
 		}
 	}
+	if holder := s.HolderOf(r.Consumer); holder != 0 { // a cordoned pool gives a holder its ids back
+		claim.Preconditions = []tree.Precondition{{Kind: tree.ConsumerHolder, Consumer: r.Consumer, Value: holder}}
+	}
 	_, err := batch.Apply(now, claim, nil)
 	rejected, _ := errors.AsType[*tree.Error](err)
 	if rejected == nil {
