@@ -39,7 +39,7 @@ func (pr *Proposer) checkMemory(cmd fsm.Command, from *source) error {
 func (pr *Proposer) checkMemoryBeforeSearch(q *Question) error {
 	isSingleLease := q.Choice.Lease != 0 && len(q.Choice.Consumers) == 1
 	hasWaited := q.wait != nil && q.wait.Ticket.ID != q.RequestID
-	if isSingleLease || hasWaited {
+	if isSingleLease || hasWaited || q.Choice.Amend != nil { // an amendment may only drop
 		return nil
 	}
 	return pr.memoryRefusal(q.RequestID)
