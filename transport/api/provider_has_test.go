@@ -7,7 +7,7 @@ import (
 	"github.com/treenode/treenode/transport/policy"
 )
 
-// The previous release's client sends a fallback with each provider_has.
+// A released client sends a fallback with each provider_has.
 func TestFallbackOfProviderHasIsIgnored(t *testing.T) {
 	s := newTestServer(t, newNode(), Config{})
 	doRequest(t, s, "POST", "/v1/providers", `{"name": "a"}`)

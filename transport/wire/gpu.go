@@ -14,7 +14,7 @@ type GPUs struct {
 	Model string `json:"model,omitempty"`
 	// MemoryMiB is the minimum memory of each GPU. The nominal size counts: a T4 has 16384.
 	MemoryMiB int64 `json:"memory_mib,omitempty"`
-	// ModelPattern has no effect. Only 0.2.0-dev.15 needs this.
+	// ModelPattern has no effect. Compiled clients may still send it.
 	ModelPattern bool `json:"model_pattern,omitempty"`
 }
 

@@ -123,7 +123,7 @@ const MaxRefusedDevices = 1024
 type RefusalAnswer struct {
 	// Ticket is the place in the queue that the claim had. It is set if the claim was refused.
 	Ticket string `json:"ticket,omitempty"`
-	// MayMarkUnused is always set. Only 0.2.0-dev.15 needs this.
+	// MayMarkUnused is always set. Compiled clients may still test it.
 	MayMarkUnused bool `json:"may_mark_unused,omitempty"`
 }
 

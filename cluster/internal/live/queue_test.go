@@ -80,8 +80,8 @@ func TestCancellationsReachTheLeadersQueue(t *testing.T) {
 
 		resp := send(Request{CancelAll: &waitqueue.OwnerCancellation{Owner: waitqueue.Owner{User: "ann"}, By: "ann", Project: "lab"}})
 		wantOwners(t, "canceled", resp.Queue, "ann of lab", "ann of lab")
-		if !resp.CanceledAll || resp.Waiting != 2 {
-			t.Errorf("got %+v, want a confirmation for two claims", resp)
+		if resp.Waiting != 2 {
+			t.Errorf("got %+v, want two canceled claims", resp)
 		}
 		if resp, err := followerOf(leader).Do(t.Context(), Request{CancelAll: &waitqueue.OwnerCancellation{By: "ann"}}); err == nil {
 			t.Errorf("a cancellation that names nobody got %+v, want an error", resp)
@@ -111,8 +111,8 @@ func TestRefusalsReachTheLeadersQueue(t *testing.T) {
 		wantWithheld("after another user's refusal")
 
 		resp := send(Request{Refusal: &waitqueue.Refusal{Consumer: annsJob, User: "ann", Devices: devices}})
-		if _, err := waitqueue.ParseTicket(resp.Ticket); err != nil || !resp.Refused {
-			t.Errorf("got %+v, want a confirmation with a ticket", resp)
+		if _, err := waitqueue.ParseTicket(resp.Ticket); err != nil {
+			t.Errorf("got %+v, want a ticket", resp)
 		}
 		wantWithheld("after the holder's refusal", devices...)
 

@@ -125,7 +125,7 @@ func (n *projectQueueNode) Live(_ context.Context, req cluster.LiveRequest) (clu
 	switch {
 	case req.CancelAll != nil:
 		n.canceledAll.Store(req.CancelAll.Project)
-		return cluster.LiveResponse{CanceledAll: true}, nil
+		return cluster.LiveResponse{}, nil
 	case req.Owner.User == "bob":
 		return cluster.LiveResponse{}, nil
 	case req.Cancel != nil && req.Cancel.Project != req.Cancel.ID:

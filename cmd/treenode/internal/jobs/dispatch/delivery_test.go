@@ -64,7 +64,6 @@ func TestCopyIsDeliveredOnceAndAgainAfterAFailureOrItsRemoval(t *testing.T) {
 	for machine, uuid := range map[string]string{"gpu-1": localUUID, "gpu-2": remoteUUID} {
 		inLab(t, func(t *testing.T, l *lab) {
 			p, f := l.fakeRemote(), l.newJob("project")
-			p.remote.Copies = true
 			data := strings.Repeat("data\n", 20000) // more than one frame
 			writeFile(t, l.home+"/project/data", data, 0o600)
 			snapshot, err := projectcopy.Scan(t.Context(), l.home+"/project")
@@ -131,8 +130,7 @@ func TestSuccessorFailsIfResultsDoNotFitAndItsRetryTriesAgain(t *testing.T) {
 	t.Setenv("PATH", "") // without git, the project is the directory
 	for _, machine := range []string{"gpu-1", "gpu-2"} {
 		inLab(t, func(t *testing.T, l *lab) {
-			p := l.fakeRemote()
-			p.remote.Copies, p.remote.Inherits = true, true
+			l.fakeRemote()
 			writeFile(t, l.home+"/project/code", "", 0o600)
 			snapshot, err := projectcopy.Scan(t.Context(), l.home+"/project")
 			if err != nil {

@@ -8,7 +8,7 @@ import (
 
 // The files stand for the messages of released versions, so never edit them.
 func TestMessagesKeepTheirKeys(t *testing.T) {
-	ordertest.CheckGolden[Identity](t, "testdata/identity.json")
+	ordertest.CheckGolden[Identity](t, "testdata/identity.json", "Records", "Attaches", "Containers", "Copies", "Requeues")
 	ordertest.CheckGolden[request](t, "testdata/request.json")
 	ordertest.CheckGolden[reply](t, "testdata/reply.json")
 	ordertest.CheckGolden[frame](t, "testdata/frame.json")

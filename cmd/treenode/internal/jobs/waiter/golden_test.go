@@ -10,7 +10,7 @@ import (
 
 // The files stand for the messages of released versions, so never edit them.
 func TestMessagesKeepTheirKeys(t *testing.T) {
-	ordertest.CheckGolden[call](t, "testdata/call.json")
+	ordertest.CheckGolden[call](t, "testdata/call.json", "Records", "Attaches", "Variables")
 	ordertest.CheckGolden[notice](t, "testdata/notice.json")
 }
 

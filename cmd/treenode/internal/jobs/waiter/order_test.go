@@ -65,7 +65,7 @@ func sampleOrder() *Order {
 			Flags: []string{"--timeout=5s"}, Env: []string{"TREENODE_TOKEN=secret"}, RunDir: "/run/treenode",
 			Cluster: &devicelock.Cluster{Endpoints: []string{"https://gpu-1"}, CAs: []string{"ca"}}, User: "ann",
 		},
-		Self:      dispatch.Identity{Host: "uuid-1", User: "ann", Cluster: "cluster", Records: true},
+		Self:      dispatch.Identity{Host: "uuid-1", User: "ann", Cluster: "cluster"},
 		Area:      "/home/ann",
 		Scripts:   []Script{{Path: []byte("/home/ann/train.py"), Version: "version"}},
 		Machines:  []dispatch.Machine{{Name: "gpu-1", UUID: "uuid-1", Unfit: true}, {Name: "gpu-2", UUID: "uuid-2", Simulated: true}},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -45,8 +46,9 @@ func fill(v reflect.Value, name string) {
 	}
 }
 
-// CheckGolden fails the test unless a T keeps every key and value of a file with JSON. It may have more keys.
-func CheckGolden[T any](t *testing.T, path string) {
+// CheckGolden fails the test unless a T keeps every key and value of a file with JSON. It may have more keys, and
+// may lack the retired ones, which no supported program reads.
+func CheckGolden[T any](t *testing.T, path string, retired ...string) {
 	t.Helper()
 	var value T
 	var got, want any
@@ -58,20 +60,22 @@ func CheckGolden[T any](t *testing.T, path string) {
 	if err := cmp.Or(err, json.Unmarshal(text, &got)); err != nil {
 		t.Fatal(err)
 	}
-	compare(t, path, got, want)
+	compare(t, path, got, want, retired)
 }
 
-func compare(t *testing.T, path string, got, want any) {
+func compare(t *testing.T, path string, got, want any, retired []string) {
 	t.Helper()
 	gotObject, _ := got.(map[string]any)
 	gotList, _ := got.([]any)
 	if object, ok := want.(map[string]any); ok {
 		for key, value := range object {
-			compare(t, path+" "+key, gotObject[key], value)
+			if !slices.Contains(retired, key) {
+				compare(t, path+" "+key, gotObject[key], value, retired)
+			}
 		}
 	} else if list, ok := want.([]any); ok && len(list) == len(gotList) {
 		for i, value := range list {
-			compare(t, path, gotList[i], value)
+			compare(t, path, gotList[i], value, retired)
 		}
 	} else if isOmittedZero := got == nil && want == 0.0; !isOmittedZero && !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: got %v, want %v", path, got, want)
