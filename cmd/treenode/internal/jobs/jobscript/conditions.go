@@ -27,12 +27,13 @@ var hostWord = lazyregexp.New(`(?i)^(host(_?name)?|machine)$`)
 type fact struct{ value, branch string }
 
 // A verdict is the result of a condition, as far as it is known before the script runs.
+// Of two verdicts, min is their "and", and max is their "or". The negative of a verdict is its "not".
 type verdict int
 
 const (
-	undecided verdict = iota
+	fails verdict = iota - 1
+	undecided
 	holds
-	fails
 )
 
 func verdictOf(result bool) verdict {
@@ -41,22 +42,6 @@ func verdictOf(result bool) verdict {
 	}
 	return fails
 }
-
-func (v verdict) not() verdict {
-	if v == undecided {
-		return undecided
-	}
-	return verdictOf(v == fails)
-}
-
-func (v verdict) and(other verdict) verdict {
-	if v == holds || other == fails {
-		return other
-	}
-	return v
-}
-
-func (v verdict) or(other verdict) verdict { return v.not().and(other.not()).not() }
 
 // enter returns the place of the statements that run only if a condition holds. tested are the nodes of that condition.
 func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
@@ -75,12 +60,7 @@ func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
 
 // mentionsHost reports whether a condition may be meant to choose the statements for another machine.
 func mentionsHost(condition syntax.Node) bool {
-	for node := range syntax.Preorder(condition) {
-		if name, ok := node.(*syntax.Lit); ok && hostWord.MatchString(name.Value) {
-			return true
-		}
-	}
-	return false
+	return has(condition, func(name *syntax.Lit) bool { return hostWord.MatchString(name.Value) })
 }
 
 // newBranch returns a place whose assignments are no facts for the statements outside it.
@@ -175,9 +155,9 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 	case *syntax.BinaryCmd:
 		switch cmd.Op {
 		case syntax.AndStmt:
-			v = s.decide(at, cmd.X).and(s.decide(at, cmd.Y))
+			v = min(s.decide(at, cmd.X), s.decide(at, cmd.Y))
 		case syntax.OrStmt:
-			v = s.decide(at, cmd.X).or(s.decide(at, cmd.Y))
+			v = max(s.decide(at, cmd.X), s.decide(at, cmd.Y))
 		default:
 		}
 	case *syntax.TestClause:
@@ -188,7 +168,7 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 		v = s.decideCall(at, cmd.Args)
 	}
 	if condition[0].Negated {
-		return v.not()
+		return -v
 	}
 	return v
 }
@@ -208,15 +188,15 @@ func (s *shell) decideExpression(at place, expression syntax.TestExpr) verdict {
 		return s.decideExpression(at, e.X)
 	case *syntax.UnaryTest:
 		if e.Op == syntax.TsNot {
-			return s.decideExpression(at, e.X).not()
+			return -s.decideExpression(at, e.X)
 		}
 		return decideTest(e.Op.String(), text(e.X))
 	case *syntax.BinaryTest:
 		switch e.Op {
 		case syntax.AndTest:
-			return s.decideExpression(at, e.X).and(s.decideExpression(at, e.Y))
+			return min(s.decideExpression(at, e.X), s.decideExpression(at, e.Y))
 		case syntax.OrTest:
-			return s.decideExpression(at, e.X).or(s.decideExpression(at, e.Y))
+			return max(s.decideExpression(at, e.X), s.decideExpression(at, e.Y))
 		default:
 			return decideTest(text(e.X), e.Op.String(), text(e.Y))
 		}
@@ -243,7 +223,7 @@ func (s *shell) decideArithmetic(at place, expression syntax.ArithmExpr) verdict
 		return cmp.Or(text, "0")
 	}
 	if e, ok := expression.(*syntax.UnaryArithm); ok && e.Op == syntax.Not {
-		return s.decideArithmetic(at, e.X).not()
+		return -s.decideArithmetic(at, e.X)
 	}
 	if e, ok := expression.(*syntax.BinaryArithm); ok {
 		return compareNumbers(number(e.X), comparisons[e.Op], number(e.Y))
@@ -292,13 +272,13 @@ func decideTest(args ...string) verdict {
 	case len(args) <= 1:
 		return verdictOf(len(args) == 1 && args[0] != "")
 	case args[0] == "!":
-		return decideTest(args[1:]...).not()
+		return -decideTest(args[1:]...)
 	case len(args) == 2 && (args[0] == "-n" || args[0] == "-z"):
 		return verdictOf((args[1] == "") == (args[0] == "-z"))
 	case len(args) == 3 && (args[1] == "=" || args[1] == "=="):
 		return matches(args[0], args[2])
 	case len(args) == 3 && args[1] == "!=":
-		return matches(args[0], args[2]).not()
+		return -matches(args[0], args[2])
 	case len(args) == 3:
 		return compareNumbers(args[0], args[1], args[2])
 	}
@@ -336,7 +316,7 @@ func (s *shell) conditional(at place, clause *syntax.IfClause) {
 			tested[i] = stmt
 		}
 		then := s.enter(at, v, tested...)
-		at = s.enter(at, v.not(), tested...)
+		at = s.enter(at, -v, tested...)
 		s.statements(then, clause.Then)
 	}
 	if clause != nil {
@@ -354,15 +334,15 @@ func (s *shell) cases(at place, clause *syntax.CaseClause) {
 		v, tested := fails, []syntax.Node{clause.Word}
 		for _, pattern := range item.Patterns {
 			tested = append(tested, pattern)
-			v = v.or(verdictOf(pattern.Lit() == "*")).or(matches(value, s.certain(at, pattern)))
+			v = max(v, verdictOf(pattern.Lit() == "*"), matches(value, s.certain(at, pattern)))
 		}
 		if at.inLoop || slices.ContainsFunc(clause.Items, func(item *syntax.CaseItem) bool { return item.Op != syntax.Break }) {
 			v = undecided
 		}
-		branch := s.enter(at, isOpen.and(v), tested...)
+		branch := s.enter(at, min(isOpen, v), tested...)
 		isOption := at.inLoop && strings.HasPrefix(s.literal(item.Patterns[0].Parts), "-") // the caller need not give it
 		branch.isDoubtful = branch.isDoubtful || isOption
 		s.statements(branch, item.Stmts)
-		isOpen = isOpen.and(v.not())
+		isOpen = min(isOpen, -v)
 	}
 }

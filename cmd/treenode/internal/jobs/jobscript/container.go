@@ -40,15 +40,8 @@ func passesSignals(script []byte) bool {
 	if err != nil {
 		return false
 	}
-	calls := map[string]bool{}
-	for node := range syntax.Preorder(file) {
-		if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 {
-			name := cmd.Args[0].Lit()
-			if name == "exec" && len(cmd.Args) > 1 && !IsShell(cmd.Args[1].Lit()) {
-				return true
-			}
-			calls[name] = true
-		}
-	}
-	return calls["trap"] && calls["wait"]
+	replacesShell := has(file, func(cmd *syntax.CallExpr) bool {
+		return programOf(cmd) == "exec" && len(cmd.Args) > 1 && !IsShell(cmd.Args[1].Lit())
+	})
+	return replacesShell || (calls(file, "trap") && calls(file, "wait"))
 }

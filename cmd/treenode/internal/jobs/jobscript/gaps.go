@@ -303,14 +303,9 @@ func (s *shell) expansion(at place, p *syntax.ParamExp) (g gap, ok bool) {
 	}
 }
 
-// mentions reports whether a word expands a variable whose name has a prefix.
-func mentions(w *syntax.Word, prefix string) bool {
-	for node := range syntax.Preorder(w) {
-		if p, ok := node.(*syntax.ParamExp); ok && strings.HasPrefix(nameOf(p), prefix) {
-			return true
-		}
-	}
-	return false
+// mentions reports whether a tree expands a variable whose name has a prefix.
+func mentions(tree syntax.Node, prefix string) bool {
+	return has(tree, func(p *syntax.ParamExp) bool { return strings.HasPrefix(nameOf(p), prefix) })
 }
 
 // testsForScheduler reports whether a condition may be meant to find out if the script runs under a scheduler. A path

@@ -47,13 +47,10 @@ func isGPUVariable(name string) bool {
 }
 
 // mentionsGPUs reports whether a condition may be meant to find out if the script has been given GPUs.
-func mentionsGPUs(parent syntax.Node) bool {
-	for node := range syntax.Preorder(parent) {
-		if name, ok := node.(*syntax.Lit); ok && (isGPUVariable(name.Value) || isListed("TREENODE_JOB_ID TREENODE_CONSUMER", name.Value)) {
-			return true
-		}
-	}
-	return false
+func mentionsGPUs(condition syntax.Node) bool {
+	return has(condition, func(name *syntax.Lit) bool {
+		return isGPUVariable(name.Value) || isListed("TREENODE_JOB_ID TREENODE_CONSUMER", name.Value)
+	})
 }
 
 func (c *checker) addSelection(s Selection) {

@@ -121,6 +121,9 @@ func linesEndingInData(file *syntax.File) map[uint]bool {
 	return lines
 }
 
+// bashBuiltins are commands that sh lacks.
+const bashBuiltins = "source [[ declare let pushd shopt mapfile readarray"
+
 // bashFeatures warns if a script without a #! line needs bash. Such a script runs with sh, and dash goes on after a
 // command that it does not know, so a command that is certain to run is refused.
 func (c *checker) bashFeatures(at place, text []byte) {
@@ -131,36 +134,20 @@ func (c *checker) bashFeatures(at place, text []byte) {
 		return
 	}
 	file, err := parse(text, syntax.LangPOSIX)
-	if err == nil && !callsBashBuiltin(file) {
+	if err == nil && !calls(file, bashBuiltins) {
 		return
 	}
 	if err == nil && at.certainty == always {
 		for _, stmt := range file.Stmts {
-			if isExit(stmt) {
+			name := programOf(stmt.Cmd)
+			if name == "exit" {
 				break
 			}
-			if name := bashBuiltin(stmt.Cmd); name != "" && !bytes.Contains(text, []byte(name+"()")) {
+			if isListed(bashBuiltins, name) && !bytes.Contains(text, []byte(name+"()")) {
 				at.line = stmt.Pos().Line()
 				c.refuse("bash", "%s uses %s, one of the features of bash, but the script runs with sh, which would go on without it. Make \"#!/bin/bash\" its first line", at, name)
 			}
 		}
 	}
 	c.warn("bash", "%s uses features of bash, but runs with sh; make \"#!/bin/bash\" its first line", at.name)
-}
-
-func callsBashBuiltin(file *syntax.File) bool {
-	for node := range syntax.Preorder(file) {
-		if bashBuiltin(node) != "" {
-			return true
-		}
-	}
-	return false
-}
-
-// bashBuiltin returns the name of the command that a node calls, if sh lacks that command, or else "".
-func bashBuiltin(node syntax.Node) string {
-	if cmd, ok := node.(*syntax.CallExpr); ok && len(cmd.Args) > 0 && isListed("source [[ declare let pushd shopt mapfile readarray", cmd.Args[0].Lit()) {
-		return cmd.Args[0].Lit()
-	}
-	return ""
 }

@@ -114,20 +114,12 @@ func (s *shell) testsPresence(stmt *syntax.Stmt) bool {
 		return false
 	}
 	words := []string{"[", "]", "test", "!", "-z", "-n", "-a", "-o", "=", "==", "!=", "", unknown, "x", "x" + unknown}
-	for node := range syntax.Preorder(stmt.Cmd) {
-		if w, ok := node.(*syntax.Word); ok && !slices.Contains(words, s.literal(w.Parts)) {
-			return false
-		}
-	}
-	return true
+	return !has(stmt.Cmd, func(w *syntax.Word) bool { return !slices.Contains(words, s.literal(w.Parts)) })
 }
 
 // prints reports whether a command only prints its arguments or its here-document.
 func prints(cmd *syntax.CallExpr) bool {
-	if len(cmd.Args) == 0 {
-		return false
-	}
-	name := filepath.Base(cmd.Args[0].Lit())
+	name := filepath.Base(programOf(cmd))
 	if len(cmd.Args) == 1 {
 		return name == "echo" || name == "cat"
 	}
@@ -139,12 +131,9 @@ const messengers = "logger mail mailx"
 
 // onlyLogs reports whether the body of a function only writes messages, to any place.
 func onlyLogs(body *syntax.Stmt) bool {
-	for node := range syntax.Preorder(body) {
-		if cmd, ok := node.(*syntax.CallExpr); ok && !prints(cmd) && (len(cmd.Args) == 0 || !isListed(messengers+" date hostname tee", cmd.Args[0].Lit())) {
-			return false
-		}
-	}
-	return true
+	return !has(body, func(cmd *syntax.CallExpr) bool {
+		return !prints(cmd) && !isListed(messengers+" date hostname tee", programOf(cmd))
+	})
 }
 
 // doesNoWork reports whether a command only assigns, tests or prints.
