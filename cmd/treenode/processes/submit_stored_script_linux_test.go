@@ -48,3 +48,16 @@ func TestSuccessorDoesNotRunTheScriptThatItsPredecessorHasReplaced(t *testing.T)
 	l.must(t, "work", "treenode retry final; treenode wait final")
 	l.expectRan(t, "1", "2", "new")
 }
+
+func TestSourcedFileFindsTheDirectoryOfAStoredScript(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	got := l.must(t, "work", `exec 2>&1; treenode cordon gpu-1; mkdir -p runs/small; echo 3 >runs/settings
+		echo 'dir=$(cd "$(dirname "${BASH_SOURCE[1]}")" && pwd); echo ${dir##*/}-${BASH_SOURCE[-1]##*/}-$0-$(cd "$dir/.." && cat settings) >>ran' >common.sh
+		echo '. ./common.sh' >runs/small/job.sh; treenode submit --gpus 1 --name s -- bash runs/small/job.sh
+		echo 'echo edited >>ran' >runs/small/job.sh; treenode uncordon gpu-1; treenode wait s; cat treenode-*.log runs/small/job.sh`)
+	l.expectRan(t, "small-job.sh-runs/small/job.sh-3")
+	if strings.Contains(got, "beside its script") || !strings.Contains(got, "echo edited") {
+		t.Errorf("got %q, want the stored script to be removed, and the original file to stay", got)
+	}
+}

@@ -20,6 +20,15 @@ import (
 // removeScriptTimeout is how long the end of a job waits for a file server to remove the script.
 const removeScriptTimeout = 2 * time.Second
 
+// Bash cannot be told the name of its script, which a sourced file finds in ${BASH_SOURCE[1]}. So it opens the stored text as
+// rootLink/PATH, while that link leads to mirrorDir, and its first command makes the link lead to "/". From then on, the name leads
+// to the original file and its neighbours.
+const (
+	mirrorDir  = ".text"
+	rootLink   = ".treenode-root"
+	switchLink = `command -p ln -sfn / "${0%%/` + rootLink + `/*}/` + rootLink + `" || exit; `
+)
+
 // scriptFile is the copy of a script that a job runs.
 type scriptFile struct {
 	path string
@@ -66,6 +75,17 @@ func writeShellScript(o *dispatch.Start, env []string) (f scriptFile, args []str
 	if present, err := os.ReadFile(string(o.Shell.Path)); err != nil || !bytes.Equal(present, o.ShellScript) {
 		launch, unchanged = launch.ForChangedFile(o.ShellScript)
 	}
+	if launch.ShowsFile {
+		if err = f.writePrivate(filepath.Join(mirrorDir, string(o.Shell.Path)), append([]byte(switchLink), launch.Text...), env); err != nil {
+			return f, nil, err
+		}
+		link := filepath.Join(f.privateDir, rootLink)
+		if err = os.Symlink(mirrorDir, link); err != nil {
+			f.remove()
+			return f, nil, fmt.Errorf("cannot store the job's script: %w", err)
+		}
+		return f, launch.Args(filepath.Join(link, string(o.Shell.Path))), nil
+	}
 	err = f.writePrivate(filepath.Base(name), launch.Text, env)
 	if err == nil && unchanged != nil {
 		err = f.writeUnchanged(unchanged)
@@ -96,7 +116,7 @@ func (f *scriptFile) writePrivate(name string, text []byte, env []string) (err e
 		return fmt.Errorf("cannot store the job's script: %w", err)
 	}
 	f.path = filepath.Join(f.privateDir, name)
-	if err := createScript(f.path, text); err != nil {
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(f.path), 0o700), createScript(f.path, text)); err != nil {
 		f.remove()
 		return fmt.Errorf("cannot store the job's script: %w", err)
 	}
@@ -129,7 +149,12 @@ func (f scriptFile) remove() (warning string) {
 		if f.unchanged != "" {
 			_ = os.RemoveAll(filepath.Dir(f.unchanged))
 		}
-		if f.privateDir != "" && errors.Is(os.Remove(f.privateDir), os.ErrExist) {
+		if f.privateDir == "" {
+			return
+		}
+		_ = os.Remove(filepath.Join(f.privateDir, rootLink)) // only some scripts have these two
+		_ = os.RemoveAll(filepath.Join(f.privateDir, mirrorDir))
+		if errors.Is(os.Remove(f.privateDir), os.ErrExist) {
 			result <- "warning: the job has written files beside its script. They are in " + f.privateDir + " on this machine, which the system may clean up"
 		}
 	}()

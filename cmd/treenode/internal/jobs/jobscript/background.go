@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file finds a script that ends while its work still runs in the background.
@@ -57,7 +59,7 @@ func (w *work) hasTimeLimit() bool { return w != nil && !w.followsPause && w.sle
 // replacesInput reports whether a redirection takes standard input away from the user.
 func (s *shell) replacesInput(r *syntax.Redirect) bool {
 	isInput := strings.HasPrefix(r.Op.String(), "<") && (r.N == nil || r.N.Value == "0")
-	return isInput && r.Op != syntax.DplIn && !isListed("/dev/tty /dev/stdin", s.literal(r.Word.Parts))
+	return isInput && r.Op != syntax.DplIn && !isListed("/dev/tty /dev/stdin", s.literal(r.Word))
 }
 
 // isMonitor reports whether a statement only reports on the machine or on a log.
@@ -70,17 +72,11 @@ func isMonitor(stmt *syntax.Stmt) bool {
 // isTimer reports whether a statement only sleeps.
 func (s *shell) isTimer(stmt *syntax.Stmt) bool {
 	cmd, ok := stmt.Cmd.(*syntax.CallExpr)
-	if !ok || len(cmd.Args) == 0 {
-		return false
-	}
-	return unwrap(s.expand(cmd.Args...)).args[0] == "sleep"
+	return ok && len(cmd.Args) > 0 && unwrap(s.expand(cmd.Args...)).args[0] == "sleep"
 }
 
-// isFollowOption reports whether an option makes tail wait for more lines.
-func isFollowOption(arg string) bool {
-	isShort := strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--")
-	return strings.HasPrefix(arg, "--follow") || (isShort && strings.ContainsAny(arg, "fF"))
-}
+// followOption matches an option that makes tail wait for more lines.
+var followOption = lazyregexp.New(`^(--follow|-[^-]*[fF])`)
 
 // noteWork follows a command that is no function. last is the word of its last argument.
 func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
@@ -95,7 +91,7 @@ func (s *shell) noteWork(at place, args []string, last *syntax.Word) {
 	case name == "read" && s.job.HasInput && !at.hasOtherInput: // the user decides when the job ends
 		s.noteForeground(at)
 	case name == "exec" && len(args) == 1: // it only redirects
-	case name == "tail" && slices.ContainsFunc(args, isFollowOption):
+	case name == "tail" && slices.ContainsFunc(args, followOption.MatchString):
 		s.noteForeground(at)
 	case name == "timeout" && len(args) > 2 && args[2] == "tail":
 		s.noteSleep(at, args[1])
@@ -131,23 +127,17 @@ func (s *shell) noteSleep(at place, length string) {
 	if at.inLoop || started != nil {
 		s.pauses++
 	}
-	d, ok := sleepTime(length)
-	isPause := ok && d <= maxPause
+	if !strings.ContainsAny(length, "smh") {
+		length += "s"
+	}
+	d, err := time.ParseDuration(length)
+	isPause := err == nil && d <= maxPause
 	if isPause && started != nil {
 		started.slept += d
 	}
 	if !isPause && !at.inLoop {
 		s.lastWork = &work{at: at}
 	}
-}
-
-// sleepTime reads the argument of sleep.
-func sleepTime(length string) (time.Duration, bool) {
-	if !strings.ContainsAny(length, "smh") {
-		length += "s"
-	}
-	d, err := time.ParseDuration(length)
-	return d, err == nil
 }
 
 func (s *shell) noteForeground(at place) { s.lastWork, s.pauses = &work{at: at}, 0 }

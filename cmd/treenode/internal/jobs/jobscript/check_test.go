@@ -93,11 +93,11 @@ func TestShellScripts(t *testing.T) {
 		},
 		"refused: line 2 of the script uses $SLURM_SUBMIT_DIR": {"true\ncd $SLURM_SUBMIT_DIR || exit", "true\nd=$SLURM_SUBMIT_DIR\ncd $d"},
 		"refused: inner.sh uses":                               {"bash inner.sh", "bash -c './inner.sh'"},
-		"refused: $TREENODE_EACH_I": {
+		"refused: --each i=FIRST..LAST": {
 			`train --seed $SLURM_ARRAY_TASK_ID`, `train a/$((SLURM_ARRAY_TASK_ID / 2))`,
 			`cat "a/$(sed -n "${SLURM_ARRAY_TASK_ID}p" b/list)"`, `train ${list[$SLURM_ARRAY_TASK_ID]}`, `train ${list[SLURM_ARRAY_TASK_ID]}`,
 		},
-		"warning: $TREENODE_EACH_I": {"cat >f <<E\na/$SLURM_ARRAY_TASK_ID\nE", `export RUN=a_$SLURM_ARRAY_TASK_ID`, `[ "$SLURM_ARRAY_TASK_ID" = 1 ] && prepare`},
+		"warning: --each i=FIRST..LAST": {"cat >f <<E\na/$SLURM_ARRAY_TASK_ID\nE", `export RUN=a_$SLURM_ARRAY_TASK_ID`, `[ "$SLURM_ARRAY_TASK_ID" = 1 ] && prepare`},
 		"warning: uses $SLURM_JOB_ID": {
 			`if [ -n "$SLURM_JOB_ID" ]; then cd $SLURM_SUBMIT_DIR; srun rm a/$SLURM_JOB_ID; fi`, `[[ $SLURM_JOB_ID ]] && rm a/$SLURM_JOB_ID`,
 			`[ -z "${SLURM_JOB_ID:-}" ] && exec train; rm a/$SLURM_JOB_ID`, `f() { rm a/$SLURM_JOB_ID; }; test -z "$SLURM_JOB_ID" || f`,

@@ -20,6 +20,9 @@ const ownGPUs = "\x01"
 // lateVariable matches the parameters that get their values from the running shell, or at the job's start.
 var lateVariable = lazyregexp.New(`^(\W|0|_|(BASH|ZSH_|TREENODE_|SSH_|XDG_|OPT).*|(OLD)?PWD|E?UID|PPID|S?RANDOM|SECONDS|LINENO|HOST(NAME|TYPE)?|(OS|MACH)TYPE|REPLY|SHLVL|IFS|PS\d|PIPESTATUS|FUNCNAME|EPOCH.*|DISPLAY)$`)
 
+// gpuWord matches the variables from which a script may find out if it has been given GPUs.
+var gpuWord = lazyregexp.New(`^((CUDA|ROCR|NVIDIA|HIP)_VISIBLE_DEVICES|TREENODE_(JOB_ID|CONSUMER))$`)
+
 // hostWord matches the commands and variables that usually have the name of the machine.
 var hostWord = lazyregexp.New(`(?i)^(host(_?name)?|machine)$`)
 
@@ -45,7 +48,7 @@ func verdictOf(result bool) verdict {
 
 // enter returns the place of the statements that run only if a condition holds. tested are the nodes of that condition.
 func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
-	isGuard := slices.ContainsFunc(tested, s.testsForScheduler)
+	isGuard := slices.ContainsFunc(tested, s.testsForScheduler) || slices.ContainsFunc(tested, s.testsForTerminal)
 	switch {
 	case v == holds:
 		return at
@@ -54,13 +57,8 @@ func (s *shell) enter(at place, v verdict, tested ...syntax.Node) place {
 	case isGuard:
 		at = at.atMost(guarded)
 	}
-	at.isDoubtful = at.isDoubtful || isGuard || slices.ContainsFunc(tested, mentionsGPUs) || slices.ContainsFunc(tested, mentionsHost)
+	at.isDoubtful = at.isDoubtful || isGuard || hasWord(gpuWord, tested...) || hasWord(hostWord, tested...)
 	return s.newBranch(at.atMost(sometimes))
-}
-
-// mentionsHost reports whether a condition may be meant to choose the statements for another machine.
-func mentionsHost(condition syntax.Node) bool {
-	return has(condition, func(name *syntax.Lit) bool { return hostWord.MatchString(name.Value) })
 }
 
 // newBranch returns a place whose assignments are no facts for the statements outside it.
@@ -72,35 +70,22 @@ func (c *checker) newBranch(at place) place {
 
 // certain returns the value of a word, in which unknown replaces each part that may differ from one run to the next.
 func (s *shell) certain(at place, w *syntax.Word) string {
-	if w == nil {
-		return ""
-	}
-	var text strings.Builder
-	for i, part := range flatten(w.Parts) {
-		if p, ok := part.(*syntax.ParamExp); ok {
-			text.WriteString(s.certainExpansion(at, p))
-		} else if lit, ok := part.(*syntax.Lit); ok && (i > 0 || part != w.Parts[0]) {
-			text.WriteString(lit.Value) // a "~" is not expanded here
-		} else {
-			text.WriteString(s.literal([]syntax.WordPart{part}))
-		}
-	}
-	if text.Len() > maxValueBytes {
+	text := s.substitute(w, func(p *syntax.ParamExp) string { return s.certainExpansion(at, p) })
+	if len(text) > maxValueBytes {
 		return unknown
 	}
-	return text.String()
+	return text
 }
 
 func (s *shell) certainExpansion(at place, p *syntax.ParamExp) string {
-	isComputed := p.Excl || p.Length || p.Index != nil
-	if isComputed || p.Slice != nil || p.Repl != nil {
+	if p.Excl || p.Length || p.Index != nil || p.Slice != nil || p.Repl != nil {
 		return unknown
 	}
 	value, isSet := s.certainVariable(at, nameOf(p))
 	if p.Exp == nil {
 		return value
 	}
-	if strings.Contains(value, unknown) {
+	if strings.Contains(value, unknown) && value != counted {
 		return unknown
 	}
 	operator, needsValue := strings.CutPrefix(p.Exp.Op.String(), ":")
@@ -117,6 +102,8 @@ func (s *shell) certainExpansion(at place, p *syntax.ParamExp) string {
 func (s *shell) certainVariable(at place, name string) (value string, isSet bool) {
 	if n, err := strconv.Atoi(name); err == nil && n > 0 {
 		switch {
+		case n <= len(s.args) && s.args[n-1] == counted:
+			return counted, true
 		case at.inFunction || strings.Contains(strings.Join(s.args[:min(n, len(s.args))], ""), unknown):
 			return unknown, true
 		case n > len(s.args):
@@ -133,7 +120,7 @@ func (s *shell) certainVariable(at place, name string) (value string, isSet bool
 		}
 		return f.value, true
 	}
-	switch value, isSet = s.lookupEnv(name); {
+	switch value, isSet = s.env[name]; {
 	case slices.Contains(selectors, name) && s.job.LacksGPUs:
 		return "", true
 	case slices.Contains(selectors, name):
@@ -173,24 +160,26 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 	return v
 }
 
+// operand is certain for a part of an expression.
+func (s *shell) operand(at place, node syntax.Node) string {
+	if w, ok := node.(*syntax.Word); ok {
+		return s.certain(at, w)
+	}
+	return unknown
+}
+
 // decideExpression decides the inside of "[[ ]]".
 func (s *shell) decideExpression(at place, expression syntax.TestExpr) verdict {
-	text := func(operand syntax.TestExpr) string {
-		if w, ok := operand.(*syntax.Word); ok {
-			return s.certain(at, w)
-		}
-		return unknown
-	}
 	switch e := expression.(type) {
 	case *syntax.Word:
-		return decideTest(text(e))
+		return decideTest(s.operand(at, e))
 	case *syntax.ParenTest:
 		return s.decideExpression(at, e.X)
 	case *syntax.UnaryTest:
 		if e.Op == syntax.TsNot {
 			return -s.decideExpression(at, e.X)
 		}
-		return decideTest(e.Op.String(), text(e.X))
+		return decideTest(e.Op.String(), s.operand(at, e.X))
 	case *syntax.BinaryTest:
 		switch e.Op {
 		case syntax.AndTest:
@@ -198,7 +187,7 @@ func (s *shell) decideExpression(at place, expression syntax.TestExpr) verdict {
 		case syntax.OrTest:
 			return max(s.decideExpression(at, e.X), s.decideExpression(at, e.Y))
 		default:
-			return decideTest(text(e.X), e.Op.String(), text(e.Y))
+			return decideTest(s.operand(at, e.X), e.Op.String(), s.operand(at, e.Y))
 		}
 	}
 	return undecided
@@ -212,11 +201,7 @@ var comparisons = map[syntax.BinAritOperator]string{
 // decideArithmetic decides the inside of "(( ))", if that is a number or a comparison of two.
 func (s *shell) decideArithmetic(at place, expression syntax.ArithmExpr) verdict {
 	number := func(operand syntax.ArithmExpr) string {
-		w, ok := operand.(*syntax.Word)
-		if !ok {
-			return unknown
-		}
-		text := s.certain(at, w)
+		text := s.operand(at, operand)
 		if syntax.ValidName(text) {
 			text, _ = s.certainVariable(at, text)
 		}
@@ -231,29 +216,26 @@ func (s *shell) decideArithmetic(at place, expression syntax.ArithmExpr) verdict
 	return compareNumbers(number(expression), "-ne", "0")
 }
 
-// mayAssign reports whether arithmetic does more than to compare its variables.
-func mayAssign(arithmetic syntax.Node) bool {
-	for node := range syntax.Preorder(arithmetic) {
-		unary, isUnary := node.(*syntax.UnaryArithm)
-		binary, isBinary := node.(*syntax.BinaryArithm)
-		if (isUnary && unary.Op != syntax.Not) || (isBinary && comparisons[binary.Op] == "") {
-			return true
-		}
+// assignedBy returns the variable that an operator of arithmetic assigns, or "".
+func assignedBy(expression syntax.ArithmExpr) string {
+	var operand syntax.ArithmExpr
+	if e, ok := expression.(*syntax.UnaryArithm); ok && (e.Op == syntax.Inc || e.Op == syntax.Dec) {
+		operand = e.X
+	} else if e, ok := expression.(*syntax.BinaryArithm); ok && strings.HasSuffix(e.Op.String(), "=") && comparisons[e.Op] == "" {
+		operand = e.X
 	}
-	return false
+	if w, ok := operand.(*syntax.Word); ok {
+		return w.Lit()
+	}
+	return ""
 }
 
 func (s *shell) decideCall(at place, words []*syntax.Word) verdict {
-	var args []string
+	var texts []string
 	for _, w := range words {
-		text := s.certain(at, w)
-		if _, isUnquoted := w.Parts[0].(*syntax.ParamExp); isUnquoted {
-			args = append(args, strings.Fields(text)...)
-		} else {
-			args = append(args, text)
-		}
+		texts = append(texts, s.certain(at, w))
 	}
-	switch {
+	switch args := splitFields(words, texts); {
 	case len(args) == 0:
 	case args[0] == "true" || args[0] == "false":
 		return verdictOf(args[0] == "true")
@@ -340,7 +322,7 @@ func (s *shell) cases(at place, clause *syntax.CaseClause) {
 			v = undecided
 		}
 		branch := s.enter(at, min(isOpen, v), tested...)
-		isOption := at.inLoop && strings.HasPrefix(s.literal(item.Patterns[0].Parts), "-") // the caller need not give it
+		isOption := at.inLoop && strings.HasPrefix(s.literal(item.Patterns[0]), "-") // the caller need not give it
 		branch.isDoubtful = branch.isDoubtful || isOption
 		s.statements(branch, item.Stmts)
 		isOpen = min(isOpen, -v)

@@ -36,10 +36,7 @@ func GraceWarning(command *container.Command) string {
 
 // passesSignals reports whether a shell script replaces itself by a program, or waits for one and has a trap.
 func passesSignals(script []byte) bool {
-	file, err := parse(script, syntax.LangBash)
-	if err != nil {
-		return false
-	}
+	file, _ := parseLeniently(script, syntax.LangBash)
 	replacesShell := has(file, func(cmd *syntax.CallExpr) bool {
 		return programOf(cmd) == "exec" && len(cmd.Args) > 1 && !IsShell(cmd.Args[1].Lit())
 	})

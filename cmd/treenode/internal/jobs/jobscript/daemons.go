@@ -54,7 +54,7 @@ func (d Daemons) Warning() []string {
 	return nil
 }
 
-// noteDaemon notes a command that leaves its work to a daemon.
+// noteDaemon notes a command that leaves its work to a daemon or a launcher. args have the latest values of the variables.
 func (c *checker) noteDaemon(at place, args []string) {
 	if len(args) == 0 || at.certainty == never {
 		return
@@ -88,6 +88,8 @@ func (c *checker) noteDaemon(at place, args []string) {
 		for _, selection := range other.report.Selections {
 			c.addSelection(selection)
 		}
+	default:
+		c.launcherGPUs(at, inv.args)
 	}
 }
 

@@ -5,15 +5,17 @@
 // It runs nothing. It follows a shell script in the order of its statements, into the functions that the script calls
 // and the files that it names literally. Outside loops, it decides the conditions that compare known values. It refuses a
 // command for a fault in a statement that is certain to run, or that removes files. A list of GPUs that is written out, and
-// a path of code, also count under a condition that it cannot decide, unless that may test for a scheduler, GPUs or a host.
-// Other faults are warnings.
+// a path of code, also count under a condition that it cannot decide, unless that may test for a scheduler, GPUs or a terminal,
+// or in the case of GPUs for a host. Other faults are warnings.
+//
+// The package must not grow into a shell. A new case needs an entry in a table, or a simpler rule, and no new analysis.
 //
 // These cases are not recognized:
 //   - A scheduler's variable counts as unset if it is set only by eval, or by a sourced file with a computed path.
 //   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
-//   - A script that the parser does not understand is checked only for line endings and by patterns, like a Python script.
-//   - Python's imports, here-documents with code, Compose files and the scripts inside a container are not read.
-//   - Once a script has read the job's own GPUs, any computed selection counts as made from them.
+//   - A line that the parser can't read, even after repairs, is checked only by patterns, like a Python script.
+//   - Python's imports, here-documents with code, the files of Compose and Accelerate, and the scripts inside a container are not read.
+//   - Once a script has read the job's own GPUs, any computed selection counts as made from them, unless a shell has counted it.
 //   - A job that has got an array's index passes it on to a sweep that it submits, where the variable then counts as set.
 //
 // A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to

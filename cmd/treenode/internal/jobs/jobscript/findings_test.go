@@ -92,24 +92,18 @@ func TestOnlyVariablesThatMatterCauseAWarning(t *testing.T) {
 
 func TestArrayIndexIsSetOrWarnedOf(t *testing.T) {
 	inHome(t, nil)
-	for want, scripts := range map[bool][]string{
-		true: {
-			"train ${a[$V]}", "train ${a[V]}", "cd runs/$V", "i=$((V % 3))", "echo $V", "case $V in 0) a;; esac", "if [ $V -eq 0 ]; then a; fi", `[[ $V == 0 ]] && a`,
-			"train ${V:?}", "train ${a[@]:$V:1}", "if (( V )); then a; fi", `i = int(os.environ["V"])`, `i = int(os.getenv("V"))`,
-		},
-		false: {
-			"train ${V:-0}", `if [ -n "$V" ]; then train $V; fi`, `[[ -z $V ]] && exit; train $V`, `[ "$V" = "" ] && V=0; train $V`,
-			`i = os.getenv("V", 0)`, "if os.getenv('V'):\n i = os.environ['V']",
-		},
+	for _, script := range []string{
+		"train ${a[$V]}", "train ${a[V]}", "cd runs/$V", "i=$((V % 3))", "echo $V", "case $V in 0) a;; esac", "if [ $V -eq 0 ]; then a; fi", `[[ $V == 0 ]] && a`,
+		"train ${V:?}", "train ${a[@]:$V:1}", "if (( V )); then a; fi", `i = int(os.environ["V"])`, `i = int(os.getenv("V"))`,
+		"train ${V:-0}", ": ${V:=0}", `if [ -n "$V" ]; then train $V; fi`, `[[ -z $V ]] && exit; train $V`, `[ "$V" = "" ] && V=0; train $V`,
+		`i = os.getenv("V", 0)`, "if os.getenv('V'):\n i = os.environ['V']",
 	} {
-		for _, script := range scripts {
-			job := scriptJob(strings.ReplaceAll(script, "V", IndexVariable))
-			job.TaskVariable = "TREENODE_EACH_N"
-			for _, job.HasIndex = range []bool{true, false} {
-				got, want := Check(job), want && job.HasIndex
-				if (got.IndexNames != nil) != want || strings.Contains(fmt.Sprint(got.Warnings, got.Refusal), job.TaskVariable) == want {
-					t.Errorf("%s, with an index %v: got %+v, want an index %v, and advice otherwise", script, job.HasIndex, got, want)
-				}
+		job := scriptJob(strings.ReplaceAll(script, "V", IndexVariable))
+		job.TaskVariable = "TREENODE_EACH_N"
+		for _, job.HasIndex = range []bool{true, false} {
+			got := Check(job)
+			if (got.IndexNames != nil) != job.HasIndex || strings.Contains(fmt.Sprint(got.Warnings, got.Refusal), job.TaskVariable) == job.HasIndex {
+				t.Errorf("%s, in a sweep of numbers %v: got %+v, want an index in such a sweep, and advice otherwise", script, job.HasIndex, got)
 			}
 		}
 	}
@@ -132,7 +126,7 @@ func TestScriptAfterCdIsReadButNotRefused(t *testing.T) {
 func TestRefusalHasEachFindingOnce(t *testing.T) {
 	report := Check(scriptJob("cd $SLURM_SUBMIT_DIR; mkdir $SLURM_JOB_ID; srun train a/$SLURM_JOB_ID $SLURM_NTASKS"))
 	got := fmt.Sprint(report.Refusal, report.Warnings)
-	for _, want := range []string{"SLURM_SUBMIT_DIR", "SLURM_JOB_ID", "SLURM_NTASKS", "uses srun"} {
+	for _, want := range []string{"$SLURM_SUBMIT_DIR", "$SLURM_JOB_ID", "$SLURM_NTASKS", "uses srun"} {
 		if strings.Count(got, want) != 1 {
 			t.Errorf("got %q, want %s once", got, want)
 		}
@@ -230,9 +224,9 @@ func TestAdviceForVariablesOfSlurm(t *testing.T) {
 	for name, want := range map[string]string{
 		"ARRAY_JOB_ID": "differs for each job", "RESTART_COUNT": "TREENODE_PART - 1", "TMPDIR": "mktemp", "JOB_NODELIST": "hostname",
 		"NNODES": "use 1", "LOCALID": "use 0", "JOB_GPUS": gpuVariable, "CPUS_PER_TASK": "--cpus", "MEM_PER_NODE": "--mem",
-		"GPUS_ON_NODE": "--gpus", "JOB_NAME": "--name", "CLUSTER_NAME": "no equivalent",
+		"GPUS_ON_NODE": "--gpus", "JOB_NAME": "--name", "SUBMIT_DIR": `SLURM_SUBMIT_DIR="$PWD" at the top`, "CLUSTER_NAME": "no equivalent",
 	} {
-		if got := newChecker(Job{}).equivalent("SLURM_" + name); !strings.Contains(got, want) {
+		if got := newChecker(Job{}).equivalent(gap{name: "SLURM_" + name}); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want advice with %q", name, got, want)
 		}
 	}

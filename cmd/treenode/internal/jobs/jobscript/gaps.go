@@ -28,7 +28,7 @@ type variables struct {
 	ambiguous map[string]bool
 	// hasUnknownCode is set after code that may have set any variable, as with eval.
 	hasUnknownCode bool
-	// readIndexes has the indexVariables that were read without a default or a test.
+	// readIndexes has the indexVariables that were read.
 	readIndexes []string
 	// readsGPUs is set once the job's own selection of GPUs is read, other than for a message.
 	readsGPUs bool
@@ -42,7 +42,7 @@ type assignment struct {
 func newVariables() variables {
 	return variables{
 		assigned: map[string]bool{}, derived: map[string]gap{}, sources: map[string][]gap{},
-		values: map[string]string{"PWD": "."}, facts: map[string]fact{}, ambiguous: map[string]bool{},
+		values: map[string]string{"PWD": ".", gpuVariable: unknown}, facts: map[string]fact{}, ambiguous: map[string]bool{},
 	}
 }
 
@@ -53,6 +53,8 @@ type gap struct {
 	inPath bool
 	// isWhole is set if the gap is the whole word, or the whole value of an option.
 	isWhole bool
+	// inName is set if the gap is a part of a name, as opposed to a word of a sentence.
+	inName bool
 }
 
 // role is what a command does with a word.
@@ -110,6 +112,7 @@ func (c *checker) settings(at place, settings []string) {
 		c.set(name)
 		c.facts[name] = fact{value, at.branch}
 		c.setGPUs(at, name, value)
+		c.noteSearchPath(at, name, value)
 	}
 }
 
@@ -120,7 +123,8 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 	}
 	at.acceptsEmpty = at.acceptsEmpty || exported
 	var sources []gap
-	if a.Name != nil && !exported && !s.exportsAll && !s.exported[a.Name.Value] && s.getenv(a.Name.Value) == "" {
+	at.selectsGPUs = a.Name != nil && slices.Contains(selectors, a.Name.Value) && !at.ignoresGPUs
+	if a.Name != nil && !at.selectsGPUs && !exported && !s.exportsAll && !s.exported[a.Name.Value] && s.env[a.Name.Value] == "" {
 		at.assigning = &sources // only a later use shows whether they matter
 	}
 	if a.Array != nil {
@@ -129,7 +133,7 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 	gaps := s.gaps(at, a.Value)
 	if a.Name == nil {
 		if a.Value != nil { // as in: export "NAME=VALUE"
-			s.settings(at, []string{s.literal(a.Value.Parts)})
+			s.settings(at, []string{s.literal(a.Value)})
 		}
 		return
 	}
@@ -143,6 +147,7 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 		if !at.ignoresGPUs {
 			s.setGPUs(at, name, certain)
 		}
+		s.noteSearchPath(at, name, certain)
 		if a.Append || a.Array != nil || a.Index != nil {
 			certain = unknown
 		}
@@ -158,12 +163,9 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 		gaps[0].at = gaps[0].at.atMost(at.certainty)
 		s.derived[name] = gaps[0]
 	}
-	g := s.derived[name]
-	switch {
-	case !g.inPath:
-	case exported:
+	if g, ok := s.derived[name]; ok && exported && (g.inPath || strings.Contains(s.values[name], unknown+".")) { // as opposed to a label
 		s.use(at, g, asAnything)
-	case g.at.certainty == always:
+	} else if g.inPath && g.at.certainty == always {
 		s.paths = append(s.paths, assignment{name, g})
 	}
 }
@@ -175,33 +177,33 @@ func (s *shell) word(at place, w *syntax.Word, r role) {
 	}
 }
 
-// use refuses the job if a command would get a path with a gap, or nothing in place of an argument.
-func (s *shell) use(at place, g gap, r role) {
+// use refuses the job if a command would get a path with a gap, a name without the job's ID, or nothing in place of an argument.
+func (c *checker) use(at place, g gap, r role) {
 	at = at.atMost(g.at.certainty) // the variable may have got the gap under a condition
 	isPath := r >= asPath || (r >= asAnything && g.inPath)
 	mayRemove := r == asRemovedPath && at.certainty == sometimes
-	isQuery := at.mayFail && (strings.HasSuffix(g.name, "JOB_ID") || strings.HasSuffix(g.name, "JOBID")) // as for a job's statistics
-	lacksArgument := r == asArgument && g.isWhole && !at.isReport && !isQuery
+	isID := strings.HasSuffix(g.name, "JOB_ID") || strings.HasSuffix(g.name, "JOBID")
 	switch {
 	case isPath && (at.certainty == always || mayRemove):
-		s.refuseGap(g)
-	case lacksArgument && at.certainty == always:
-		s.refuse(g.name, "%s uses $%s for an argument, but that variable of another scheduler is not set here, so the program would get nothing in its place.\n"+
-			"Instead, %s", g.at, g.name, s.equivalent(g.name))
+		c.refuseGap(g, "for a path", "the job would work in the wrong place")
+	case at.certainty != always || at.isReport:
+	case isID && g.inName && r >= asAnything:
+		c.refuseGap(g, "for a name", "all such jobs would use the same name, and could overwrite each other's results")
+	case r == asArgument && g.isWhole && (!isID || !at.mayFail): // a query for a job's statistics may fail
+		c.refuseGap(g, "for an argument", "the program would get nothing in its place")
 	}
 }
 
-func (c *checker) refuseGap(g gap) {
-	c.refuse(g.name, "%s uses $%s for a path, but that variable of another scheduler is not set here, so the job would work in the wrong place.\n"+
-		"Instead, %s", g.at, g.name, c.equivalent(g.name))
+// refuseGap refuses the job. use is what the variable is used for, and harm is what follows because it is empty.
+func (c *checker) refuseGap(g gap, use, harm string) {
+	c.refuse(g.name, "%s uses $%s %s, but that variable of another scheduler is not set here, so %s.\nInstead, %s", g.at, g.name, use, harm, c.equivalent(g))
 }
 
 func (c *checker) finishGaps() {
-	if c.hasSchedulerTests {
-		return
-	}
 	for _, a := range c.paths {
-		c.refuseGap(a.gap)
+		if !c.hasSchedulerTests {
+			c.use(a.gap.at, a.gap, asPath)
+		}
 	}
 }
 
@@ -235,9 +237,12 @@ func (s *shell) gaps(at place, w *syntax.Word) []gap {
 		}
 	}
 	for i, offset := range offsets {
-		found[i].inPath = found[i].inPath || isPathAt(text, offset)
-		isValue := offset == len(text) && (text == "" || strings.HasSuffix(text, "=") || (len(text) == 2 && text[0] == '-'))
-		found[i].isWhole = found[i].isWhole && isValue && others == 0
+		g, field := &found[i], fieldAt(text, offset)
+		isURL := strings.Contains(field, "://")
+		isValue := others == 0 && offset == len(text) && (text == "" || strings.HasSuffix(text, "=") || (len(text) == 2 && text[0] == '-'))
+		g.inPath = g.inPath || (strings.Contains(field, "/") && !isURL)
+		g.inName = g.inName || (g.isWhole && !isValue && !isURL && (field == text || strings.Contains(field, "_")))
+		g.isWhole = g.isWhole && isValue
 	}
 	return found
 }
@@ -254,14 +259,14 @@ func flatten(parts []syntax.WordPart) (flat []syntax.WordPart) {
 	return flat
 }
 
-// isPathAt reports whether the text between the blanks around an offset looks like a path.
-func isPathAt(text string, offset int) bool {
+// fieldAt returns the text between the blanks around an offset.
+func fieldAt(text string, offset int) string {
 	const blanks = " \t\n"
 	field := text[strings.LastIndexAny(text[:offset], blanks)+1:]
 	if end := strings.IndexAny(field, blanks); end >= 0 {
-		field = field[:end]
+		return field[:end]
 	}
-	return strings.Contains(field, "/") && !strings.Contains(field, "://")
+	return field
 }
 
 // expansion warns of an unset variable of a scheduler, and returns the gap that an expansion leaves.
@@ -314,14 +319,12 @@ func (s *shell) testsForScheduler(condition syntax.Node) (found bool) {
 	syntax.Walk(condition, func(node syntax.Node) bool {
 		switch node := node.(type) {
 		case *syntax.Word:
-			text := s.literal(node.Parts)
+			text := s.literal(node)
 			return !strings.Contains(text, "/") || !strings.Contains(text, unknown)
 		case *syntax.Lit:
-			if slices.Contains(s.report.IndexNames, node.Value) {
-				break
-			}
 			g, isDerived := s.derived[node.Value]
-			found = found || (isDerived && !g.inPath) || s.isUnset(node.Value) || schedulerWord.MatchString(node.Value)
+			isWord := schedulerWord.MatchString(node.Value) && !slices.Contains(s.report.IndexNames, node.Value)
+			found = found || (isDerived && !g.inPath) || s.isUnset(node.Value) || isWord
 		case *syntax.SglQuoted:
 			found = found || schedulerWord.MatchString(node.Value)
 		}

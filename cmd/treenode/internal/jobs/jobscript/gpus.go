@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"mvdan.cc/sh/v3/syntax"
-
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
@@ -20,6 +18,13 @@ const (
 
 // selectors are the variables that keep a job on its own GPUs. HIP_VISIBLE_DEVICES only chooses among those.
 var selectors = []string{gpuVariable, amdVariable}
+
+// gpuOptions has the options with which a launcher replaces CUDA_VISIBLE_DEVICES. Under counts and files, it numbers the
+// machine's GPUs from 0; a file that is missing has no effect. lists take the GPUs, which may be the job's own.
+var gpuOptions = map[string]struct{ counts, files, lists string }{
+	"deepspeed":  {counts: "--num_gpus --num_gpu --num_accelerators --exclude -e", files: "--hostfile -H", lists: "--include -i"},
+	"accelerate": {lists: "--gpu_ids --gpu-ids --gpu_id"},
+}
 
 var (
 	// gpuStatement matches a whole statement of Python, Julia, Perl, Ruby, R or csh that sets a selector, with its value.
@@ -46,13 +51,6 @@ func isGPUVariable(name string) bool {
 	return slices.Contains(selectors, name) || name == "NVIDIA_VISIBLE_DEVICES" || name == "HIP_VISIBLE_DEVICES"
 }
 
-// mentionsGPUs reports whether a condition may be meant to find out if the script has been given GPUs.
-func mentionsGPUs(condition syntax.Node) bool {
-	return has(condition, func(name *syntax.Lit) bool {
-		return isGPUVariable(name.Value) || isListed("TREENODE_JOB_ID TREENODE_CONSUMER", name.Value)
-	})
-}
-
 func (c *checker) addSelection(s Selection) {
 	if len(c.report.Selections) < maxWarnings {
 		c.report.Selections = addNew(c.report.Selections, s)
@@ -72,20 +70,53 @@ func (c *checker) warnOfGPUs(at place, name string) {
 	}
 }
 
-// changeGPUs records the first statement that replaces a selector. It only warns if the statement may be harmless.
+// changeGPUs records a statement that replaces a selector, with one reason for all such statements. It only warns if the
+// statement may be harmless.
 func (c *checker) changeGPUs(at place, name string, isCertain bool) {
+	isAMD := name == amdVariable
+	i := slices.IndexFunc(c.report.Selections, func(s Selection) bool { return !s.IsOutside && s.IsAMD == isAMD })
 	switch {
 	case !isCertain || at.isDoubtful || at.certainty == never:
 		c.warnOfGPUs(at, name)
-	case !c.refused[name]:
+	case i < 0:
 		c.refused[name] = true
-		c.addSelection(Selection{Reason: describeChange(at, name), IsAMD: name == amdVariable})
+		c.addSelection(Selection{Reason: describeChange(at, name), IsAMD: isAMD})
+	case len(c.report.Selections[i].Reason) < maxValueBytes && !strings.Contains(c.report.Selections[i].Reason, at.String()):
+		c.report.Selections[i].Reason += ", also in " + at.String()
+	}
+}
+
+// launcherGPUs follows the gpuOptions of a launcher. Those after its script are the script's own.
+func (c *checker) launcherGPUs(at place, args []string) {
+	program, args := launcherOf(args)
+	options, ok := gpuOptions[program]
+	for i := 0; ok && i+1 < len(args) && !isPythonFile(args[i]); i++ {
+		option, value, hasValue := strings.Cut(args[i], "=")
+		switch takesNone := isListed("-m --module --no_python --no-python", option); {
+		case !strings.HasPrefix(option, "-") && !slices.ContainsFunc(args[i:], isPythonFile) && option != "launch":
+			return
+		case strings.HasPrefix(option, "-") && !hasValue && !takesNone && !strings.HasPrefix(args[i+1], "-") && !isPythonFile(args[i+1]):
+			i++
+			value = args[i]
+		}
+		selects := isListed(options.counts, option) || (isListed(options.lists, option) && !c.mayBeOwn(value)) ||
+			(isListed(options.files, option) && exists(c.resolve(value)))
+		if selects && value != "" && !isListed("all -1", value) {
+			at := at
+			at.name += " (" + program + " " + option + ")"
+			c.changeGPUs(at, gpuVariable, isListed(options.counts, option) || isChosen(at, value))
+		}
 	}
 }
 
 // mayBeOwn reports whether a value is, or may be, made from the job's own GPUs.
 func (c *checker) mayBeOwn(value string) bool {
-	return strings.Contains(value, ownGPUs) || (c.readsGPUs && strings.Contains(value, unknown))
+	return strings.Contains(value, ownGPUs) || (c.readsGPUs && strings.Contains(value, unknown) && !strings.Contains(value, counted))
+}
+
+// isCounted reports whether the first value of a loop is a number, or a range of numbers.
+func isCounted(value string) bool {
+	return value == counted || strings.IndexAny(value, "{0123456789") == 0
 }
 
 // isChosen reports whether a statement is near certain to select GPUs by a value. A computed value under a condition is
@@ -121,7 +152,7 @@ func (c *checker) containerGPUs(at place, r container.GPURequest) {
 		remedy = `--env ` + amdVariable + ` --label "treenode.claim=$TREENODE_CONSUMER"`
 	}
 	reason := fmt.Sprintf("%s starts a container with %s, so it may use the GPU of another job. Make \"docker run\" itself the command of a job with --gpus, "+
-		"or write in a script: %s", at, strings.ReplaceAll(r.Option, unknown, "…"), remedy)
+		"or write in a script: %s", at, strings.NewReplacer(counted, "…", unknown, "…").Replace(r.Option), remedy)
 	c.addSelection(Selection{Reason: reason, IsAMD: r.IsAMD, IsOutside: true})
 }
 

@@ -1,7 +1,7 @@
 package jobscript
 
 import (
-	"os"
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,25 +17,38 @@ import (
 // maxValueBytes limits the value that is remembered for a variable.
 const maxValueBytes = 4096
 
-// chdirCall matches a change to a literal directory, as in Python's os.chdir(os.path.expanduser("~/project")).
-var chdirCall = lazyregexp.New(`^[^#]*chdir\([\w.(]*["']((?:/|~/|\$HOME/)[^"']*)`)
+// searchPaths are the variables that list the directories from which programs take code.
+const searchPaths = "PATH PYTHONPATH PERL5LIB RUBYLIB NODE_PATH R_LIBS JULIA_LOAD_PATH"
+
+// directoryCall matches a change to a literal directory, as in Python's os.chdir(os.path.expanduser("~/project")). Its first
+// group is set if the call adds the directory to Python's search path instead, outside any block.
+var directoryCall = lazyregexp.New(`^(?:((?:import sys; *)?sys\.path\.)|[^#]*(?:chdir|sys\.path\.))\w*\((?:\d+, *)?[\w.(]*["']((?:/|~/|\$HOME/)[^"']*)`)
 
 // A Path is an absolute path in a script.
 type Path struct {
 	// Place names the line and the script.
 	Place string
 	Path  string
-	// RunsCode is set if the script certainly changes to that directory, or runs that file.
+	// RunsCode is set if the script certainly changes to that directory, searches it for code, or runs that file.
 	RunsCode bool
 }
 
-// expand is like literal, but also uses the latest values that the script has assigned. Those may depend on conditions, so
-// the result serves only for warnings.
+// expand is like literal, but also uses defaults, and the latest values that the script has assigned. Those may depend on conditions.
 func (s *shell) expand(words ...*syntax.Word) (texts []string) {
 	for _, w := range words {
-		if w != nil {
-			texts = append(texts, s.substitute(w.Parts, s.values))
-		}
+		texts = append(texts, s.substitute(w, func(p *syntax.ParamExp) string {
+			value, isAssigned := s.values[nameOf(p)]
+			if !isAssigned && !s.assigned[nameOf(p)] {
+				value = s.env[nameOf(p)]
+			}
+			switch {
+			case p.Exp == nil && p.Repl == nil:
+				return cmp.Or(value, unknown)
+			case p.Exp != nil && p.Exp.Op == syntax.DefaultUnsetOrNull && p.Exp.Word != nil:
+				return cmp.Or(value, s.expand(p.Exp.Word)[0])
+			}
+			return unknown
+		}))
 	}
 	return texts
 }
@@ -44,7 +57,6 @@ func (s *shell) expand(words ...*syntax.Word) (texts []string) {
 func (s *shell) valueOf(a *syntax.Assign) string {
 	texts := s.expand(a.Value)
 	if a.Array != nil {
-		texts = []string{""}
 		for _, element := range a.Array.Elems {
 			texts = append(texts, s.expand(element.Value)...)
 		}
@@ -64,13 +76,11 @@ func (s *shell) notePaths(at place, args []string, words []*syntax.Word) {
 	if at.certainty == never {
 		return
 	}
-	isCertain := func(i int) bool { return at.certainty <= sometimes && s.certain(at, words[i]) == args[i] }
+	isCertain := func(i int) bool { return i >= 0 && s.certain(at, words[i]) == args[i] }
 	code := codeArgument(args)
-	if code >= 0 && !isCertain(code) {
-		code = -1
-	}
+	runsCode := isCertain(code)
 	if args[0] == "cd" || args[0] == "pushd" {
-		dir := s.getenv("HOME")
+		dir := s.env["HOME"]
 		if len(args) > 1 {
 			dir = args[len(args)-1]
 		}
@@ -79,17 +89,17 @@ func (s *shell) notePaths(at place, args []string, words []*syntax.Word) {
 		}
 		s.values["PWD"] = dir
 		known, _, _ := strings.Cut(dir, "/"+unknown)
-		code = -1
-		if known == dir && isCertain(len(args)-1) {
-			code = 0
-		}
+		code, runsCode = 0, known == dir && isCertain(len(args)-1)
 		args = []string{known}
 	}
 	for i, arg := range args {
-		path := arg[strings.IndexByte(arg, '=')+1:]
-		if filepath.IsAbs(path) && !strings.Contains(path, unknown) && at.usage != printed {
-			s.report.Paths = append(s.report.Paths, Path{at.String(), path, i == code})
-		}
+		s.notePath(at, arg[strings.IndexByte(arg, '=')+1:], runsCode && i == code)
+	}
+}
+
+func (c *checker) notePath(at place, path string, runsCode bool) {
+	if filepath.IsAbs(path) && !strings.Contains(path, unknown) && at.usage != printed && at.certainty != never {
+		c.report.Paths = append(c.report.Paths, Path{at.String(), path, runsCode && at.certainty <= sometimes})
 	}
 }
 
@@ -97,27 +107,29 @@ func (s *shell) notePaths(at place, args []string, words []*syntax.Word) {
 func codeArgument(args []string) int {
 	inv := unwrap(args)
 	file := inv.args[0]
-	switch {
-	case len(inv.args) > 1 && (file == "source" || file == "."):
-		file = inv.args[1]
-	case IsShell(file):
-		file = shellOptions(inv.args[1:]).operand
-	case launchedScript(inv.args) != "":
-		file = launchedScript(inv.args)
-	case isPython(file):
-		file = pythonOptions(inv.args[1:]).operand
-	case len(inv.args) > 1 && isListed("Rscript julia node perl ruby", filepath.Base(file)):
+	if o, ok := programOptions(inv.args); ok {
+		file = o.operand
+	} else if len(inv.args) > 1 && isListed("source . Rscript julia node perl ruby", filepath.Base(file)) {
 		file = inv.args[1]
 	}
 	return slices.Index(args, file)
 }
 
-// noteChdir is notePaths for a line of a script that is not parsed.
-func (c *checker) noteChdir(at place, line string) {
-	if !strings.Contains(line, "chdir") {
+// noteSearchPath is notePaths for an assignment in a script. The copy of a project adapts the job's own variables.
+func (c *checker) noteSearchPath(at place, name, value string) {
+	if at.isNested && isListed(searchPaths, name) {
+		for dir := range strings.SplitSeq(value, ":") {
+			c.notePath(at, homedir.Expand(dir), true)
+		}
+	}
+}
+
+// noteDirectory is notePaths for a line of a script that is not parsed.
+func (c *checker) noteDirectory(at place, line string) {
+	if !strings.Contains(line, "chdir") && !strings.Contains(line, "sys.path") {
 		return
 	}
-	if match := chdirCall.FindStringSubmatch(line); match != nil {
-		c.report.Paths = append(c.report.Paths, Path{Place: at.String(), Path: homedir.Expand(os.Expand(match[1], c.getenv))})
+	if match := directoryCall.FindStringSubmatch(line); match != nil {
+		c.notePath(at, homedir.Expand(strings.Replace(match[2], "$HOME", "~", 1)), match[1] != "")
 	}
 }

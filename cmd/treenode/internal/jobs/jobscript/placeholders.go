@@ -110,10 +110,7 @@ func (c *checker) placeholders(at place, text []byte) {
 	if len(c.job.Placeholders) == 0 {
 		return
 	}
-	file, err := parse(text, syntax.LangBash)
-	if err != nil {
-		return
-	}
+	file, _ := parseLeniently(text, syntax.LangBash)
 	for _, p := range c.job.Placeholders {
 		isPassed := p.IsUsed || slices.Contains(c.passed, p.Variable)
 		for _, o := range occurrences(file, "{"+p.Name+"}") {

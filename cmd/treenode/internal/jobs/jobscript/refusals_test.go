@@ -19,6 +19,12 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			`if [ -n "$GIVEN" ]; then export CVD=$GIVEN; fi`, `[ -n "$SLURM_JOB_ID" ] || export CVD=0`, `case $GIVEN in 1) a;; 3) CVD=0 b;; esac`,
 			`[ $GIVEN -gt 2 ] && export CVD=0`, `[ $# -eq 0 ] && export CVD=0`, "for m in a b; do case $m in a) CVD=0 a;; esac; done",
 			"(( GIVEN )) && export CVD=0", "if (( ! DEBUG )); then CVD=0 a; fi", "n=0; (( n++ )); (( n > 0 )) && export CVD=0",
+			"n=$(count $CVD); for i in $(seq 0 $((n - 1))); do port=$((9000 + i)); CVD=$i a & done; wait", "n=$(count $CVD); for ((i = 0; i < n; i++)); do env CVD=$i a; done",
+			`own=(${CVD//,/ }); for i in "${!own[@]}"; do bash on.sh $i; done`, "n=$(count $CVD); g=$((RANDOM % n)); CVD=$g a", "n=$(count $CVD); export CVD=$(seq -s, 0 $n)",
+			"n=$(count $CVD); f() { local g=${1:-0}; CVD=$g a; }; for i in {0..3}; do f $i; done",
+			"deepspeed --num_gpus=1 a.py", "deepspeed --master_port 1 --include localhost:0 a.py", "deepspeed --no_local_rank -e localhost:1 a.py", "ds $more -i localhost:$1 a.py",
+			"deepspeed --num_gpus $(count $CVD) --module a", `o="--num_gpus 2"; deepspeed $o a.py`, `c="deepspeed --num_gpus 2 a.py"; eval $c`, "deepspeed --hostfile env.sh a.py",
+			"accelerate launch --multi_gpu --gpu_ids 0,1 a.py", "conda run -n e python -m accelerate.commands.launch --gpu-ids=1 -m a",
 		},
 		"selects: starts a container": {
 			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
@@ -42,6 +48,10 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x", "docker run $(image) --gpus 1", "CVD=0 nvidia-smi",
 			`debug=0; if [ $debug -eq 1 ]; then export CVD=0; fi`, `[[ $# -gt 0 ]] && export CVD=0`,
 			"(( DEBUG )) && set -x; if (( DEBUG )); then export CVD=0; fi", "(( $GIVEN > 3 )) && export CVD=0", "CVD=0 echo start",
+			"own=(${CVD//,/ }); for i in $(seq 0 1); do CVD=${own[$((i % 2))]} a; g=$(echo $CVD | cut -d, -f$i); CVD=$g a; done",
+			"for g in ${CVD//,/ }; do port=$((9000 + g)); CVD=$g a; done", "own=(${CVD//,/ }); f() { CVD=$2 a $1; }; for i in 0 1; do f $i ${own[i]}; done",
+			"deepspeed a.py --num_gpus 1", "deepspeed --module a --num_gpus 1", "deepspeed $script -e 5", "deepspeed --num_gpus -1 --num_nodes 1 --hostfile none a.py",
+			"deepspeed --include localhost:${CVD:-0} a.py", "accelerate launch --gpu_ids all a.py --gpu_ids 0", "accelerate launch --gpu_ids=$CVD a.py", "python a.py -m deepspeed -i 1",
 		},
 	} {
 		for _, script := range scripts {
@@ -58,10 +68,37 @@ func TestDefaultGPUMattersOnlyInAJobWithoutGPUs(t *testing.T) {
 	}
 }
 
-func TestStartupFileThatReturnsEarlyIsNotRefused(t *testing.T) {
-	inHome(t, map[string]string{".profile": ". ~/.bashrc\n", ".bashrc": expandGPUs("case $- in *i*) ;; *) return;; esac\nexport CVD=0\n")})
-	expect(t, Job{Args: []string{"bash", "-lc", "true"}}, "warning: .bashrc changes")
-	expect(t, Job{Args: []string{"bash", "-ic", "true"}}, "selects: .bashrc changes")
+func TestRefusalNamesAllLinesThatSelectGPUs(t *testing.T) {
+	got := Check(scriptJob(expandGPUs("CVD=0 a\nCVD=1 a\ndeepspeed --num_gpus 2 a.py"))).Selections
+	if want := "also in line 2 of the script, also in line 3 of the script (deepspeed --num_gpus)"; len(got) != 1 || !strings.HasSuffix(got[0].Reason, want) {
+		t.Errorf("got %v, want one reason that ends with %q", got, want)
+	}
+}
+
+func TestOnlyATestForATerminalExcusesTheRestOfAFile(t *testing.T) {
+	for guard, want := range map[string]string{
+		"case $- in *i*) ;; *) return;; esac": "warning", `[ -z "$PS1" ] && return`: "warning", "if [[ $- != *i* ]]; then return; fi": "warning",
+		`[ -n "$LOADED" ] && return`: "selects", `PS1=a; [ -z "$PS1" ] && return`: "selects",
+	} {
+		inHome(t, map[string]string{".profile": ". ~/.bashrc\n", ".bashrc": guard + expandGPUs("\nexport CVD=0\n")})
+		expect(t, Job{Args: []string{"bash", "-lc", "true"}}, want+": .bashrc changes")
+		expect(t, Job{Args: []string{"bash", "-c", "source ~/.bashrc"}}, want+": .bashrc changes")
+		expect(t, Job{Args: []string{"bash", "-ic", "true"}}, "selects: .bashrc changes")
+	}
+}
+
+func TestUnreadableLineHidesNoOtherLine(t *testing.T) {
+	for _, line := range []string{
+		"declare -A rate=([llama-3.1-8b]=1e-4 [qwen2.5-7b]=2e-4)", "declare -A rate=(\n" + strings.Repeat("[a-1.5]=1\n", 200) + ")", "n=$((cd / && ls) | wc -l)",
+		"if [ ${rate[a-1.5]} ]; then\n((cd a; b) | c)\nfi", "a() {\necho ${a b}\n}", "case $1 in\na) b ${r[v1.5]};;\nesac", "a <your path> \\\n--b <c>",
+	} {
+		expect(t, scriptJob(line+expandGPUs("\nexport CVD=0")), "selects: changes")
+		expect(t, scriptJob("cd $PBS_O_WORKDIR\n"+line), "refused: line 1 of")
+		expect(t, scriptJob("monitor &\n"+line+"\ntrain"), "")
+	}
+	expect(t, scriptJob("declare -A r=([a-1.5]=1); cd $PBS_O_WORKDIR"), "refused: for a path")
+	expect(t, scriptJob("cd $PBS_O_WORKDIR # f\xfcr Ann"), "refused: for a path")
+	expect(t, scriptJob("a ${a b} $PBS_JOBID"), "warning: not set here")
 }
 
 func TestPythonScriptThatSelectsGPUs(t *testing.T) {
@@ -83,18 +120,27 @@ func TestPythonScriptThatSelectsGPUs(t *testing.T) {
 
 func TestVariablesOfAllSchedulers(t *testing.T) {
 	for want, scripts := range map[string][]string{
-		"refused: use $PWD":       {"cd $PBS_O_WORKDIR", "cd ${SGE_O_WORKDIR}/run", "cd $LS_SUBCWD", `cd "$PBS_O_WORKDIR/run"`, `cd /tmp; cd "$PBS_O_WORKDIR"`},
-		"refused: the wrong task": {`name() { echo $1; }; train $(name $PBS_ARRAYID)`, `f() { echo $1; train $1; }; f $PBS_ARRAYID`},
+		`refused: ="$PWD" at the top`: {"cd $PBS_O_WORKDIR", "cd ${SGE_O_WORKDIR}/run", "cd $LS_SUBCWD", `cd "$PBS_O_WORKDIR/run"`, `cd /tmp; cd "$PBS_O_WORKDIR"`},
+		"refused: the wrong task":     {`name() { echo $1; }; train $(name $PBS_ARRAYID)`, `f() { echo $1; train $1; }; f $PBS_ARRAYID`},
 		"refused: for a path": {
 			"mkdir $PBS_JOBID", "rm -r a/$LSB_JOBID", "#$ -cwd\nrm -r a/$JOB_ID", "#PBS -l ncpus=1\ncd $TMPDIR", "#SBATCH -n 1\ncp a $TMPDIR/b", `cd "$SLURM_TMPDIR"`,
+			"#BSUB -J a\ncd $TMPDIR", "#$-cwd\ncd $TMPDIR", "#$ -cwd\ncd $TMP", "#PBS-N a\ncd $TMPDIR", "export TMPDIR=$__LSF_JOB_TMPDIR__; cd $TMPDIR",
 			"trap 'rm -r a/$PBS_JOBID' USR1", "trap 'cp a b/$PBS_JOBID' EXIT",
+		},
+		"refused: for a name": {
+			"train --name run-$PBS_JOBID", "train --out=s_${SLURM_JOB_ID}.csv || true", "o=$LSB_JOBID.csv; train $o", "id=${PBS_JOBID%%.*}; tar czf r$id.tgz a",
+			"#$ -cwd\ntrain $1$JOB_ID", "f() { train $1; }; f s_$SLURM_JOBID", "export OUT=s_$SLURM_JOB_ID.csv", "a=(--out s_$SLURM_JOB_ID)", `c="train s_$SLURM_JOB_ID"; $c`,
+		},
+		"refused: remove the setting": {
+			expandGPUs("export CVD=$SGE_GPU"), expandGPUs("CVD=${SGE_HGR_gpu// /,} train"), expandGPUs("g=$SLURM_JOB_GPUS; CVD=$g; train"),
+			expandGPUs("export CVD=$(echo $SGE_HGR_gpu | tr ' ' ,)"), expandGPUs("env CVD=$SGE_GPU train"), expandGPUs("apptainer exec --env CVD=$SGE_HGR_card a.sif b"),
 		},
 		"refused: for an argument": {
 			"train --workers $SLURM_CPUS_PER_TASK", `train --threads="$NSLOTS"`, "n=$PBS_NP; mpirun -np $n train", "make -j$LSB_DJOB_NUMPROC",
 			"trap 'save $PBS_JOBID' EXIT", "train --workers $NSLOTS || true", "train $SLURM_JOB_ID || exit",
 		},
 		"warning: not set here": {
-			"export OMP_NUM_THREADS=$NSLOTS", "env OMP_NUM_THREADS=$NSLOTS train", "train --name run-$PBS_JOBID", "scontrol show job $SLURM_JOB_ID", "cat $PBS_NODEFILE",
+			"export OMP_NUM_THREADS=$NSLOTS", "env OMP_NUM_THREADS=$NSLOTS train", "export LABEL=run-$PBS_JOBID", `notify "job $PBS_JOBID has ended"`, `m="job $PBS_JOBID: done"; notify "$m"`, "scontrol show job $SLURM_JOB_ID", "cat $PBS_NODEFILE",
 			`echo "nodes: $(count $PBS_NODEFILE) $(wc -l <$PBS_NODEFILE)"`, "f() { train ${1:-1}; }; f $NSLOTS", `[ -n "$PBS_O_WORKDIR" ] && cd $PBS_O_WORKDIR`,
 			"if [ -e big ]; then train $NSLOTS; fi", `cd "$PBS_O_WORKDIR" || exit`, `log() { echo "$(date) $*" | tee -a log; }; log "$PBS_ARRAYID in $PBS_O_WORKDIR/"`,
 			`echo end | mail -s "task $SGE_TASK_ID" me`, "sacct -j 1_$SLURM_ARRAY_TASK_ID", "trap 'resubmit $SLURM_JOB_ID' USR1",
@@ -105,7 +151,8 @@ func TestVariablesOfAllSchedulers(t *testing.T) {
 		"warning: #$ lines":    {"#$ -cwd\nJOB_ID=1; rm a/$JOB_ID"},
 		"": {
 			"cd ${PBS_O_WORKDIR:-.}", "rm -r a/$JOB_ID $TMPDIR/b", "cd $SGE_ROOT/$LSB_RELEASE/$PBS_SCRIPTS", "train ${NSLOTS:-1}", "echo $PBS_JOBID", "#$HOME\n#PBS is gone",
-			"if command -v qsub; then cd $PBS_O_WORKDIR; fi", "cd $PBS_O_HOME", "train $SLURM_EXTRA_ARGS",
+			"if command -v qsub; then cd $PBS_O_WORKDIR; fi", "cd $PBS_O_HOME", "train $SLURM_EXTRA_ARGS", "#$------\ncd $TMP",
+			expandGPUs("echo CVD=$SGE_GPU"),
 		},
 	} {
 		for _, script := range scripts {
@@ -116,9 +163,14 @@ func TestVariablesOfAllSchedulers(t *testing.T) {
 
 func TestPathsFromWhichAScriptRunsCode(t *testing.T) {
 	inHome(t, nil)
+	t.Setenv("PYTHONPATH", home("p")) // a copy adapts the inherited value
 	for want, scripts := range map[bool][]string{
-		true:  {"cd ~/p", "d=$HOME/p; cd $d || exit", "[ -d ~/p ] && cd ~/p", "python -u ~/p", "nice bash ~/p", ". ~/p", "~/p a"},
-		false: {"python a.py ~/p", "cp a ~/p", "cd ~/p/$(name)", `[ -n "$1" ] && cd ~/p`, "if a; then d=.; else d=~/p; fi; cd $d"},
+		true: {
+			"cd ~/p", "d=$HOME/p; cd $d || exit", "[ -d ~/p ] && cd ~/p", "python -u ~/p", "nice bash ~/p", ". ~/p", "~/p a",
+			"export PYTHONPATH=~/p:$PYTHONPATH", "PYTHONPATH=$PYTHONPATH:~/p python a.py", "d=~/p; export PATH=$d:$PATH", "env PYTHONPATH=$HOME/p a",
+			`sys.path.insert(0, os.path.expanduser("~/p"))`,
+		},
+		false: {"python a.py ~/p", "cp a ~/p", "cd ~/p/$(name)", `[ -n "$1" ] && cd ~/p`, "if a; then d=.; else d=~/p; fi; cd $d", "export PYTHONPATH=$PWD:$PYTHONPATH", "export DATA=~/p"},
 	} {
 		for _, script := range scripts {
 			if got := Check(scriptJob(script)).Paths; slices.Contains(got, Path{"line 1 of the script", home("p"), true}) != want {

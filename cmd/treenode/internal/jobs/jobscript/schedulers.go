@@ -1,6 +1,7 @@
 package jobscript
 
 import (
+	"cmp"
 	"os/exec"
 	"slices"
 	"strings"
@@ -30,29 +31,30 @@ var (
 	// their own variables too, so those names are listed.
 	schedulerVariable = lazyregexp.New(`^(SLURMD?_[A-Z0-9_]+` +
 		`|PBS_(O_[A-Z]+|ARRAY_?ID|ARRAY_INDEX|ENVIRONMENT|GPUFILE|JOB(DIR|FS|ID|NAME)|NODE(FILE|NUM)|NP|NCPUS|NGPUS|NUM_(NODES|PPN)|QUEUE|TASKNUM|VNODENUM|WALLTIME)` +
-		`|LS_SUBCWD|LSB_(JOB[A-Z_]+|DJOB_[A-Z]+|HOSTS|MCPU_HOSTS|MAX_NUM_PROCESSORS|QUEUE|OUTDIR|EXECCWD)` +
-		`|SGE_(O_[A-Z]+|TASK_[A-Z]+|CWD_PATH|STD(OUT|ERR)_PATH)|NSLOTS|PE_HOSTFILE)$`)
+		`|LS_SUBCWD|__LSF_JOB_TMPDIR__|LSB_(JOB[A-Z_]+|DJOB_[A-Z]+|HOSTS|MCPU_HOSTS|MAX_NUM_PROCESSORS|QUEUE|OUTDIR|EXECCWD)` +
+		`|SGE_(O_[A-Z]+|TASK_[A-Z]+|CWD_PATH|GPUS?|HGR_\w+|JOB_SPOOL_DIR|STD(OUT|ERR)_PATH)|NSLOTS|PE_HOSTFILE)$`)
 	// optionsVariable matches a script's own variable for further options, which may well be empty.
 	optionsVariable = lazyregexp.New(`_(ARGS|FLAGS|OPTIONS|OPTS|PARAMS)$`)
 	// schedulerWord matches a name or a word that suggests a test for a scheduler.
 	schedulerWord = lazyregexp.New(`(?i)slurm|\b(pbs|lsf|sge)(\b|_)|\b(sbatch|srun|squeue|scontrol|sinfo|qsub|qstat|bsub|bjobs|aprun|blaunch|jsrun|pbsdsh)\b`)
 	// directive matches the start of a line with options for a scheduler.
-	directive = lazyregexp.New(`(?m)^[ \t]*(#SBATCH\b|#PBS[ \t]+-|#BSUB[ \t]+-|#\$[ \t]+-)`)
+	directive = lazyregexp.New(`(?m)^[ \t]*(#SBATCH\b|(#PBS|#BSUB|#\$)[ \t]*-+\w)`)
 )
 
 // ambiguousVariables has, by directive, the variables that count as a scheduler's only in a script with such lines.
-var ambiguousVariables = map[string][]string{
-	"#SBATCH": {"TMPDIR"},
-	"#PBS":    {"TMPDIR", "NCPUS"},
-	"#$":      {"TMPDIR", "JOB_ID", "JOB_NAME", "NHOSTS"},
+var ambiguousVariables = map[string]string{
+	"#SBATCH": "TMPDIR TMP",
+	"#BSUB":   "TMPDIR TMP",
+	"#PBS":    "TMPDIR TMP NCPUS",
+	"#$":      "TMPDIR TMP JOB_ID JOB_NAME NHOSTS",
 }
 
 // noteDirectives warns of a script's options for a scheduler.
 func (c *checker) noteDirectives(text []byte) {
-	for _, match := range directive.Compiled().FindAll(text, -1) {
-		prefix := strings.Fields(string(match))[0]
+	for _, match := range directive.FindAllSubmatch(text, -1) {
+		prefix := cmp.Or(string(match[2]), string(match[1]))
 		c.warn(prefix, "the script's %s lines have no effect; give flags such as --gpus, --for and --each to \"treenode submit\"", prefix)
-		for _, name := range ambiguousVariables[prefix] {
+		for name := range strings.FieldsSeq(ambiguousVariables[prefix]) {
 			c.ambiguous[name] = true
 		}
 	}
@@ -60,7 +62,7 @@ func (c *checker) noteDirectives(text []byte) {
 
 // isUnset reports whether a variable is one that a scheduler would set, and that the job lacks.
 func (c *checker) isUnset(name string) bool {
-	if _, inherited := c.lookupEnv(name); inherited || c.assigned[name] {
+	if _, inherited := c.env[name]; inherited || c.assigned[name] {
 		return false
 	}
 	return (c.ambiguous[name] && !c.hasUnknownCode) || (mayNameScheduler(name) && schedulerVariable.MatchString(name) && !optionsVariable.MatchString(name))
@@ -68,56 +70,48 @@ func (c *checker) isUnset(name string) bool {
 
 // mayNameScheduler saves most scripts the compilation of the patterns for a scheduler's variables.
 func mayNameScheduler(text string) bool {
-	return slices.ContainsFunc([]string{"SLURM", "PBS_", "LS_", "LSB_", "SGE_", "NSLOTS", "PE_"}, func(part string) bool { return strings.Contains(text, part) })
+	return slices.ContainsFunc([]string{"SLURM", "PBS_", "LS_", "LSB_", "LSF_", "SGE_", "NSLOTS", "PE_"}, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// advice has what to do without a variable, by a pattern of its name. The first match counts. NAME stands for the variable.
+// A value that a later line would compute differently, such as $PWD, is assigned at the top.
+var advice = []struct {
+	pattern *lazyregexp.Regexp
+	text    string
+}{
+	{lazyregexp.New(`_ARRAY_(JOB_)?ID$`), "use $TREENODE_JOB_ID, which differs for each job of a sweep"},
+	{lazyregexp.New(`^([A-Z]+_)?JOB_?ID$`), "use $TREENODE_JOB_ID"},
+	{lazyregexp.New(`_RESTART_COUNT$`), "use $((TREENODE_PART - 1)), and submit with --requeue N"},
+	{lazyregexp.New(`_(SUBMIT_DIR|O_WORKDIR|SUBCWD|EXECCWD|CWD_PATH)$`), `put export NAME="$PWD" at the top of the job's shell script, where that is the directory of the submission`},
+	{lazyregexp.New(`_O_HOME$`), "use $HOME"},
+	{lazyregexp.New(`^TMP$|TMPDIR|_JOBFS$`), `put export NAME="$(mktemp -d)" at the top of the job's shell script, and remove that directory at its end`},
+	{lazyregexp.New(`_(NODELIST|NODENAME)$|LSB_HOSTS`), "use $(hostname)"},
+	{lazyregexp.New(`_(NODE|HOST)FILE$`), "leave it out, because a job runs on one machine"},
+	{lazyregexp.New(`(_NNODES|_NUM_NODES|_NTASKS|_NPROCS|_NTASKS_PER_NODE|NHOSTS)$`), "use 1, because a job is one task on one machine"},
+	{lazyregexp.New(`_(PROCID|LOCALID|NODEID|V?NODENUM)$`), "use 0, because a job is one task on one machine"},
+	{lazyregexp.New(`_(JOB_GPUS|STEP_GPUS|GPUFILE)$|^SGE_(HGR_)?(?i:gpu)`), "use $" + gpuVariable},
+	{lazyregexp.New(`CPUS|(_NP|_NUM_PPN|NSLOTS|_NUMPROC|_NUM_PROCESSORS)$`), "write the value that you give to --cpus, or set it before you start the job"},
+	{lazyregexp.New(`_MEM_`), "write the value that you give to --mem, or set it before you start the job"},
+	{lazyregexp.New(`GPUS`), "write the value that you give to --gpus, or set it before you start the job"},
+	{lazyregexp.New(`JOB_?NAME$`), "write the value that you give to --name, or set it before you start the job"},
 }
 
 // equivalent returns the advice for a variable of a scheduler.
-func (c *checker) equivalent(name string) string {
-	_, suffix, _ := strings.Cut(name, "_")
-	is := func(names ...string) bool { return slices.Contains(names, name) || slices.Contains(names, suffix) }
-	switch isIndex := slices.Contains(indexVariables, name); {
-	case is("JOB_ID", "JOBID"):
-		return "use $TREENODE_JOB_ID"
-	case is("ARRAY_JOB_ID", "ARRAY_ID"):
-		return "use $TREENODE_JOB_ID, which differs for each job of a sweep"
+func (c *checker) equivalent(g gap) string {
+	switch isIndex := slices.Contains(indexVariables, g.name); {
+	case g.at.selectsGPUs:
+		return "remove the setting, because treenode selects the job's GPUs"
 	case isIndex && c.job.TaskVariable != "":
 		return "use $" + c.job.TaskVariable
 	case isIndex:
-		return "submit with --each i=1..N, and use $TREENODE_EACH_I"
-	case is("RESTART_COUNT"):
-		return "use $((TREENODE_PART - 1)), and submit with --requeue N"
-	case isListed(directoryVariables, name), is("EXECCWD", "CWD_PATH"):
-		return "use $PWD, because a job starts in the directory of its submission"
-	case is("O_HOME"):
-		return "use $HOME"
-	case is("TMPDIR", "JOBFS"):
-		return "make a directory with \"mktemp -d\""
-	case is("NODELIST", "JOB_NODELIST", "NODENAME", "HOSTS"):
-		return "use $(hostname)"
-	case is("NODEFILE", "HOSTFILE", "DJOB_HOSTFILE"):
-		return "leave it out, because a job runs on one machine"
-	case is("NNODES", "JOB_NUM_NODES", "NTASKS", "NPROCS", "NTASKS_PER_NODE", "NUM_NODES", "NHOSTS"):
-		return "use 1, because a job is one task on one machine"
-	case is("PROCID", "LOCALID", "NODEID", "NODENUM", "VNODENUM"):
-		return "use 0, because a job is one task on one machine"
-	case is("JOB_GPUS", "STEP_GPUS", "GPUFILE"):
-		return "use $" + gpuVariable
+		return "submit with --each i=FIRST..LAST, the range of the array; that sets the variable"
 	}
-	const advice = "set it before you start the job"
-	var flag string
-	switch {
-	case strings.Contains(name, "CPUS"), is("NP", "NUM_PPN", "NSLOTS", "DJOB_NUMPROC", "MAX_NUM_PROCESSORS"):
-		flag = "--cpus"
-	case strings.Contains(name, "_MEM_"):
-		flag = "--mem"
-	case strings.Contains(name, "GPUS"):
-		flag = "--gpus"
-	case is("JOB_NAME", "JOBNAME"):
-		flag = "--name"
-	default:
-		return advice + ", because treenode has no equivalent"
+	for _, a := range advice {
+		if a.pattern.MatchString(g.name) {
+			return strings.ReplaceAll(a.text, "NAME", g.name)
+		}
 	}
-	return "write the value that you give to " + flag + ", or " + advice
+	return "set it before you start the job, because treenode has no equivalent"
 }
 
 // launch is a call of one of the launchers.

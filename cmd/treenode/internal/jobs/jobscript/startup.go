@@ -14,8 +14,7 @@ func (c *checker) startupFiles(at place, program string, o options) {
 	changedDir, lastWork := c.changedDir, c.lastWork
 	paths, daemons := c.report.Paths, c.report.Daemons
 	checksStatus, hasUnknownCode := c.checksStatus, c.hasUnknownCode
-	s := c.newShell(program)
-	s.mayReturnEarly = !o.interactive
+	s := c.newShell(program, options{interactive: o.interactive})
 	for _, path := range startupPaths(filepath.Base(program), o) {
 		s.source(at.atMost(guarded), path) // what these files do with a scheduler is no part of the job
 	}

@@ -47,7 +47,8 @@ func (c *checker) patterns(at place, text []byte) {
 		if strings.Contains(line, gpuVariable) && gpuSetting.MatchString(line) && !hidesGPUs.MatchString(line) {
 			c.warnOfGPUs(at, gpuVariable)
 		}
-		c.noteChdir(at, line)
+		at.usage = needed
+		c.noteDirectory(at, line)
 		if !mayNameScheduler(line) || strings.Contains(line, "TREENODE_") {
 			continue
 		}

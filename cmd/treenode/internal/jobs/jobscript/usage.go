@@ -31,13 +31,12 @@ func (c *checker) readVariable(at place, name string) {
 	reads := c.sources[name]
 	if c.isUnset(name) {
 		reads = []gap{{name: name, at: at}}
-		isPlain := at.usage == needed || at.usage == printed
 		isIndex := slices.Contains(indexVariables, name)
-		if isPlain && isIndex {
+		if isIndex {
 			c.readIndexes = addNew(c.readIndexes, name)
 		}
-		// In a sweep, even a default is probably wrong, because all jobs would do the same task.
-		if isIndex && c.job.TaskVariable != "" {
+		// In a sweep, even a default is probably wrong, because all jobs would do the same task, or count the tasks wrongly.
+		if (isIndex || strings.HasPrefix(name, "SLURM_ARRAY_TASK_")) && c.job.TaskVariable != "" {
 			c.warnOfGap(reads[0])
 		}
 	}
@@ -50,7 +49,7 @@ func (c *checker) readGaps(at place, reads []gap) {
 		case at.usage == printed, at.usage == optional:
 		case at.assigning == nil:
 			c.warnOfGap(g)
-			c.refuseIndex(at.atMost(g.at.certainty), g)
+			c.refuseChoice(at.atMost(g.at.certainty), g)
 		case !slices.Contains(*at.assigning, g):
 			*at.assigning = append(*at.assigning, g)
 		}
@@ -58,15 +57,20 @@ func (c *checker) readGaps(at place, reads []gap) {
 }
 
 func (c *checker) warnOfGap(g gap) {
-	c.warn(g.name, "%s uses $%s, which is not set here; %s", g.at, g.name, c.equivalent(g.name))
+	c.warn(g.name, "%s uses $%s, which is not set here; %s", g.at, g.name, c.equivalent(g))
 }
 
-// refuseIndex refuses a job that chooses its task by an unset index. A shell takes that for 0, so no error would show it.
-func (c *checker) refuseIndex(at place, g gap) {
+// refuseChoice refuses a job that chooses its GPUs or its task by an unset variable. No error would show that: an empty
+// selector hides all GPUs, and a shell takes an empty index for 0.
+func (c *checker) refuseChoice(at place, g gap) {
 	mayWork := at.isReport || (at.acceptsEmpty && c.job.TaskVariable == "")
-	if slices.Contains(indexVariables, g.name) && at.certainty == always && at.usage == needed && !mayWork {
-		c.refuse(g.name, "%s uses $%s, but that variable of another scheduler is not set here, so the job would do the wrong task.\n"+
-			"Instead, %s", g.at, g.name, c.equivalent(g.name))
+	switch {
+	case at.certainty != always || at.usage != needed:
+	case at.selectsGPUs && !c.job.LacksGPUs:
+		g.at.selectsGPUs = true
+		c.refuseGap(g, "to select GPUs", "the job would not find its own")
+	case slices.Contains(indexVariables, g.name) && !mayWork:
+		c.refuseGap(g, "as an index", "the job would do the wrong task")
 	}
 }
 
@@ -114,7 +118,7 @@ func (s *shell) testsPresence(stmt *syntax.Stmt) bool {
 		return false
 	}
 	words := []string{"[", "]", "test", "!", "-z", "-n", "-a", "-o", "=", "==", "!=", "", unknown, "x", "x" + unknown}
-	return !has(stmt.Cmd, func(w *syntax.Word) bool { return !slices.Contains(words, s.literal(w.Parts)) })
+	return !has(stmt.Cmd, func(w *syntax.Word) bool { return !slices.Contains(words, s.literal(w)) })
 }
 
 // prints reports whether a command only prints its arguments or its here-document.
@@ -142,7 +146,7 @@ func doesNoWork(cmd *syntax.CallExpr) bool {
 }
 
 // onlyCalls reports whether a statement writes no file, and all its commands are allowed. It ignores command substitutions.
-func onlyCalls(stmt *syntax.Stmt, allowed func(*syntax.CallExpr) bool) bool {
+func onlyCalls(stmt syntax.Node, allowed func(*syntax.CallExpr) bool) bool {
 	ok := true
 	syntax.Walk(stmt, func(node syntax.Node) bool {
 		switch node := node.(type) {
