@@ -96,6 +96,33 @@ func TestOtherUserIsRefused(t *testing.T) {
 	}
 }
 
+func endsOf(c net.Conn) (remote, local netip.AddrPort) {
+	return c.RemoteAddr().(*net.TCPAddr).AddrPort(), c.LocalAddr().(*net.TCPAddr).AddrPort()
+}
+
+func TestTableNamesTheOwner(t *testing.T) {
+	for name, r := range routes {
+		t.Run(name, func(t *testing.T) {
+			want := os.Geteuid() + 4711
+			_, server := r.connect(t, want)
+			if uid, err := ownerByTable(endsOf(server)); err != nil || uid != want {
+				t.Errorf("got uid %d and the error %v, want uid %d", uid, err, want)
+			}
+		})
+	}
+}
+
+func TestUserOfTheOwnSocketIsAccepted(t *testing.T) {
+	uid := os.Geteuid() + 4711
+	_, server := routes["IPv4"].connect(t, uid)
+	socket, err := server.(*net.TCPConn).File()
+	must(t, err)
+	must(t, errors.Join(socket.Chown(uid, -1), socket.Close()))
+	if err := Check(server); err != nil {
+		t.Errorf("got %v, want no error", err)
+	}
+}
+
 // awaitEnd waits until the other end has closed or reset c.
 func awaitEnd(t *testing.T, c net.Conn) {
 	t.Helper()
@@ -109,6 +136,9 @@ func TestClosedSocketHasNoOwner(t *testing.T) {
 		t.Helper()
 		if err := Check(server); !errors.Is(err, errNoOwner) {
 			t.Errorf("%s: got %v, want %v", state, err, errNoOwner)
+		}
+		if _, err := ownerByTable(endsOf(server)); !errors.Is(err, errNoOwner) {
+			t.Errorf("%s, in the table: got %v, want %v", state, err, errNoOwner)
 		}
 	}
 	for name, r := range routes {
@@ -145,8 +175,12 @@ func TestProbe(t *testing.T) {
 			if err != nil {
 				slowtest.Unable(t, err.Error())
 			}
-			if err := Probe(l); err != nil {
+			if err := Probe(l.Addr().String()); err != nil {
 				t.Errorf("got %v, want no error", err)
+			}
+			addr := l.Addr().(*net.TCPAddr).AddrPort()
+			if uid, err := ownerByTable(addr, netip.AddrPortFrom(addr.Addr(), 0)); err != nil || uid != os.Geteuid() {
+				t.Errorf("in the table: got uid %d and the error %v, want uid %d", uid, err, os.Geteuid())
 			}
 			must(t, l.Close())
 		})

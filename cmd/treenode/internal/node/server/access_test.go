@@ -124,13 +124,15 @@ func TestOpenNodeRefusesForeignHostNames(t *testing.T) {
 	addr := s.listener.Addr().String()
 	for _, host := range []string{
 		"10.0.0.1", "10.0.0.1:80", "[::1]:8778", "[::ffff:127.0.0.1]", "n1:8778", "LOCALHOST.", "a.localhost", "store.EXAMPLE.:1", "n1.lab.example",
+		"host.docker.internal:8778", "host.containers.internal", "host.lima.internal",
 	} {
 		caller{}.expect(t, "", addr, "GET /v1/providers", host)
 	}
-	for _, host := range []string{"localhost.example", "127.0.0.1.example", "a.store.example", "store.example.org", "pages.example."} {
+	for _, host := range []string{"localhost.example", "127.0.0.1.example", "a.store.example", "store.example.org", "pages.example.",
+		"pages.internal", "host.docker.internal.example"} {
 		caller{}.expect(t, "--allowed-hosts", addr, "GET /v1/providers", host, "X-Forwarded-Host: localhost")
 	}
-	caller{}.expect(t, "--allowed-hosts", addr, "GET http://pages.example/v1/providers", "localhost")
+	caller{}.expect(t, "TREENODE_ALLOWED_HOSTS", addr, "GET http://pages.example/v1/providers", "localhost")
 }
 
 func TestHostNamesThatNeedNoOption(t *testing.T) {
@@ -205,17 +207,31 @@ func TestRefusedVisitorGetsText(t *testing.T) {
 	}
 }
 
-// unknownListener has an address at which the kernel reports no socket, as it does everywhere without sock_diag.
-type unknownListener struct{ net.Listener }
-
-func (unknownListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
-
 func TestFailedUserLookupNamesTheRemedy(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		slowtest.Unable(t, "only Linux reports a socket's owner")
 	}
-	if err := checkUserLookup(unknownListener{}); err == nil || !strings.Contains(err.Error(), "AF_NETLINK") {
-		t.Errorf("got %v, want an error that names AF_NETLINK", err)
+	for remedy, rule := range map[string]*userRule{"TREENODE_AUTH=noauth2": withoutAuth, "--peer-ca": withoutPeerTLS} {
+		// No socket has port 0. A system that hides all sockets gives the same result.
+		if err := rule.probe("127.0.0.1:0"); err == nil || !strings.Contains(err.Error(), "AF_NETLINK") || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("got %v, want an error that names AF_NETLINK and %s", err, remedy)
+		}
+	}
+}
+
+func TestPeerPortIsProbedIfTheNodeNeedsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		config Config
+		want   *userRule
+	}{
+		"alone":             {Config{Authenticated: true, BootstrapExpect: 1}, nil},
+		"founding":          {Config{Authenticated: true, BootstrapExpect: 3}, withoutPeerTLS},
+		"joining":           {Config{Authenticated: true, Join: []string{"n1:8779"}}, withoutPeerTLS},
+		"--insecure-listen": {Config{Authenticated: true, BootstrapExpect: 3, Insecure: true}, nil},
+	} {
+		if got := newPeerPort(c.config, nil).probed; got != c.want {
+			t.Errorf("%s: got the rule %v, want %v", name, got, c.want)
+		}
 	}
 }
 
