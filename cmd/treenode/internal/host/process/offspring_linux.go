@@ -1,6 +1,7 @@
 package process
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"syscall"
@@ -15,8 +16,14 @@ type Offspring struct {
 
 // TrackOffspring makes this process the parent of its orphaned descendants. Call it before starting the
 // command with the returned attributes. others returns the PIDs of the caller's other children.
+//
+// Older versions of gVisor and QEMU know no subreapers. There, a process is no longer found once its parent has exited.
 func TrackOffspring(others func() []int) (*Offspring, *syscall.SysProcAttr, error) {
-	return &Offspring{earlier: descendants(nil), others: others}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, becomeSubreaper()
+	err := becomeSubreaper()
+	if errors.Is(err, syscall.EINVAL) {
+		err = nil
+	}
+	return &Offspring{earlier: descendants(nil), others: others}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, err
 }
 
 // Signal signals the command and its descendants, and reports whether any of them was still running.
