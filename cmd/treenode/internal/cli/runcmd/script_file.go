@@ -22,7 +22,7 @@ const removeScriptTimeout = 2 * time.Second
 
 // Bash cannot be told the name of its script, which a sourced file finds in ${BASH_SOURCE[1]}. So it opens the stored text as
 // rootLink/PATH, while that link leads to mirrorDir, and its first command makes the link lead to "/". From then on, the name leads
-// to the original file and its neighbours.
+// to the original file and its neighbours, unless PATH has ".." after a symbolic link.
 const (
 	mirrorDir  = ".text"
 	rootLink   = ".treenode-root"
