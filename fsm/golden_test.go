@@ -231,6 +231,12 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v", name, back, err)
 		}
 	}
+	withSpaces := Command{RequestID: requestID(start, 97), Txn: goldenTxnWithSpaces(t)}
+	for name, b := range map[string][]byte{"command_spaces": encoded(t, withSpaces.RequestID, withSpaces.Txn), "command_spaces_packed": packed(t, withSpaces)} {
+		if back, err := DecodeCommand(checked(t, name, b)); err != nil || !reflect.DeepEqual(back, withSpaces) {
+			t.Errorf("%s is read as %+v, %v", name, back, err)
+		}
+	}
 	checked(t, "entry_batch", EncodeBatch(start, commands))
 	checked(t, "entry_empty", EncodeBatch(start, nil))
 	mark := checked(t, "entry_mark", EncodeMark(start))
@@ -285,7 +291,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want), tree.InTurn)
 		if err != nil {

@@ -3,6 +3,7 @@ package main
 // idMutations each give an id twice, or take one from its claim.
 func idMutations() []mutation {
 	const noNamedIDs = "its claims name no ids"
+	const noPoolChanges = "its pools never change"
 	model := target{"./fsm/tree", "TestIDsMatchModel"}
 	return []mutation{
 		{
@@ -59,6 +60,61 @@ func idMutations() []mutation {
 			}},
 			whyNoFaults: "it needs a snapshot at the right moment",
 			test:        target{"./fsm", "TestSnapshotRestoresEveryField"},
+		},
+		{
+			name: "ids-overlap-at-the-edge",
+			bug:  "two pools of one space list the address at which one ends and the other begins",
+			edits: []edit{{
+				file: "fsm/tree/idspace.go",
+				old:  "r.first.Compare(key.last) <= 0",
+				new:  "r.first.Compare(key.last) < 0",
+			}},
+			whyNoFaults: noPoolChanges,
+			test:        target{"./fsm/tree", "TestSpacesMatchModel"},
+		},
+		{
+			name: "ids-snapshot-without-spaces",
+			bug:  "a node that has loaded a snapshot accepts a pool that overlaps another",
+			edits: []edit{{
+				file: "fsm/tree/builder.go",
+				old:  "return b.s.listAll()",
+				new:  "return nil",
+			}},
+			whyNoFaults: noPoolChanges,
+			test:        target{"./fsm/tree", "TestSpacesMatchModel"},
+		},
+		{
+			name: "ids-not-carried",
+			bug:  "a claim that follows its address to another pool does not take it along",
+			edits: []edit{{
+				file: "fsm/tree/idmove.go",
+				old:  "plan.ids.take(n, k.id)",
+				new:  "_ = k.id",
+			}},
+			whyNoFaults: noPoolChanges,
+			test:        target{"./fsm/tree", "TestAddressesAreNeverDoubledChangedOrLost"},
+		},
+		{
+			name: "ids-replaced-unasked",
+			bug:  "a change of pools that drops a held address gives its holder another",
+			edits: []edit{{
+				file: "fsm/tree/idmove.go",
+				old:  "if d.base != nil {",
+				new:  "if d.base != nil && false {",
+			}},
+			whyNoFaults: noPoolChanges,
+			test:        target{"./fsm/tree", "TestAddressesAreNeverDoubledChangedOrLost"},
+		},
+		{
+			name: "ids-picked-below-a-cordon",
+			bug:  "a cordoned pool gives out a new id",
+			edits: []edit{{
+				file: "fsm/tree/idplan.go",
+				old:  "d.checkCordons([]allocation{w.allocation}) != nil",
+				new:  "d.checkCordons(nil) != nil",
+			}},
+			whyNoFaults: "it cordons no pool",
+			test:        target{"./fsm/tree", "TestAddressesAreNeverDoubledChangedOrLost"},
 		},
 		{
 			name: "ids-leak-between-commands",
