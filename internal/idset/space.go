@@ -1,8 +1,10 @@
 package idset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -33,4 +35,48 @@ func (r Ranges) Space(named string) string {
 		return DefaultSpace
 	}
 	return named
+}
+
+// Pool is a numbered inventory. Space is the one that it names, and Provider identifies its provider.
+type Pool struct {
+	Provider, Class, Space string
+	Ranges                 Ranges
+}
+
+// Overlap is an id that two pools of one class and space list.
+type Overlap struct {
+	A, B *Pool
+	ID   ID
+}
+
+// Overlaps returns overlaps between pools, sorted by class, space and id. It omits some pairs, but any two pools that
+// overlap are connected by those that it returns.
+func Overlaps(pools []Pool) (all []Overlap) {
+	type listed struct {
+		*Pool
+		space       string
+		first, last ID
+	}
+	var ranges []listed
+	for i := range pools {
+		p := &pools[i]
+		for n, space := 0, p.Ranges.Space(p.Space); space != "" && n < p.Ranges.Len(); n++ {
+			first, last := p.Ranges.At(n)
+			ranges = append(ranges, listed{p, space, first, last})
+		}
+	}
+	slices.SortStableFunc(ranges, func(a, b listed) int {
+		return cmp.Or(cmp.Compare(a.Class, b.Class), cmp.Compare(a.space, b.space), a.first.Compare(b.first))
+	})
+	var furthest listed // of the earlier ranges in this class and space
+	for _, r := range ranges {
+		overlaps := furthest.space == r.space && furthest.Class == r.Class && furthest.last.Compare(r.first) >= 0
+		if overlaps {
+			all = append(all, Overlap{furthest.Pool, r.Pool, r.first})
+		}
+		if !overlaps || r.last.Compare(furthest.last) > 0 {
+			furthest = r
+		}
+	}
+	return all
 }

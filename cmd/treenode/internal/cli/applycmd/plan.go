@@ -129,6 +129,7 @@ func (f *Farm) newPlan(all wire.Txn, additions []*addition, limit size) (*plan, 
 	}
 	p.groupSubtrees()
 	p.groupDependencies()
+	p.groupPools()
 	return p.plan, p.fillSteps()
 }
 

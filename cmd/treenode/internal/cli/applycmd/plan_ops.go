@@ -24,7 +24,7 @@ func sizeOf(o *wire.Op) size {
 	switch {
 	case o.PutInventories != nil:
 		for _, i := range o.PutInventories.Inventories {
-			bytes += inventoryBytes + rangesBytes(i.IDs)
+			bytes += inventoryBytes + idsBytes(i)
 		}
 	case o.RemoveInventories != nil:
 		count(o.RemoveInventories.Classes)
@@ -48,17 +48,17 @@ func guardBytes(has *wire.ProviderHas) int {
 	const fixedBytes = 32
 	bytes := fixedBytes + len(has.Name) + stringsBytes(has.Traits) + stringsBytes(has.Aggregates) + devicesBytes(has.Resources)
 	for class, i := range has.Inventories {
-		bytes += inventoryBytes + rangesBytes(i.IDs) + stringBytes + len(class)
+		bytes += inventoryBytes + idsBytes(i) + stringBytes + len(class)
 	}
 	return bytes + 2*stringsBytes(has.Classes) // each may be in MaxUsed too
 }
 
-// rangesBytes returns the packed size of an inventory's ids, which has 32 bytes for each range.
-func rangesBytes(ids string) int {
-	if ids == "" {
+// idsBytes returns the packed size of an inventory's space and ids, which has 32 bytes for each range.
+func idsBytes(i wire.Inventory) int {
+	if i.IDs == "" {
 		return 0
 	}
-	return stringBytes + 32*(1+strings.Count(ids, ","))
+	return 2*stringBytes + len(i.Space) + 32*(1+strings.Count(i.IDs, ","))
 }
 
 func stringsBytes(all []string) (bytes int) {

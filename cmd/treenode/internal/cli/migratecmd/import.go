@@ -160,12 +160,14 @@ type importResult struct {
 	Seconds   float64 `json:"seconds"`
 	// Alike lists provider names that a case-insensitive database may have treated as one.
 	Alike [][]string `json:"alike,omitempty"`
+	// Separated lists the providers that have their UUID as a space, because their ids overlap those of another pool.
+	Separated []string `json:"separated,omitempty"`
 	// Advice lists what remains to be done before Nova starts.
 	Advice []string `json:"advice,omitempty"`
 }
 
 func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.Plan, start time.Time) error {
-	result := importResult{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike()}
+	result := importResult{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike(), Separated: read.Contents.Separated()}
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
@@ -218,6 +220,9 @@ func printImported(out io.Writer, r importResult) error {
 	}
 	for _, names := range r.Alike {
 		text += "these names differ only in case or spaces, and are separate providers here: " + phrase.QuotedList(names) + "\n"
+	}
+	if len(r.Separated) > 0 {
+		text += "these pools have their UUID as their space, because they overlapped another pool; correct their ids, or name their space: " + phrase.QuotedList(r.Separated) + "\n"
 	}
 	for _, advice := range r.Advice {
 		text += advice + "\n"

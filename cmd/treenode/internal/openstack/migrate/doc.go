@@ -30,6 +30,7 @@
 //   - Creation and modification times are those of the import.
 //   - If two providers swap names or positions between runs, the cluster rejects
 //     the change. Rename or move one of them by hand.
+//   - All pools between which ranges move are written in one transaction, which must fit the cluster's limits.
 //   - An import holds both sides in memory, at about 2 KiB per provider and 1 KiB
 //     per consumer. An export does not; see Export.
 package migrate
