@@ -62,7 +62,7 @@ func addInventories(sum, inventories map[string]wire.InventoryUsage) map[string]
 			sum[class] = i
 			continue
 		}
-		s.IDs = "" // ranges do not add up
+		s.IDs, s.Space = "", "" // ranges do not add up
 		s.Total += i.Total
 		s.Reserved += i.Reserved
 		s.Used += i.Used
