@@ -167,6 +167,7 @@ func (j *submittedJob) logEnd(result process.Result, err error) {
 }
 
 func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claimFlags) error {
+	flags.token = j.Token
 	s, err := connectHere(ctx, cmd, flags)
 	if err != nil {
 		return err

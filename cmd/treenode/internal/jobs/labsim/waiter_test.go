@@ -152,9 +152,10 @@ func (w *waiterProcess) unlessDead(f func()) {
 	})
 }
 
-func (w *waiterProcess) connect(_ context.Context, c *waiter.Connection) (connected *client.Client, _ error) {
+func (w *waiterProcess) connect(_ context.Context, c *waiter.Connection) (*waiter.Client, error) {
+	connected := new(waiter.Client)
 	account := &labJob{lab: w.lab, user: w.home.user, fixedToken: variable(c.Env, tokenVariable)}
-	w.lab.locked(func() { connected = w.lab.connectWith(w.sockets, client.WithTokenSource(account.currentToken)) })
+	w.lab.locked(func() { connected.Client = w.lab.connectWith(w.sockets, client.WithTokenSource(account.currentToken)) })
 	return connected, nil
 }
 

@@ -1,6 +1,7 @@
 package waiter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -24,6 +25,15 @@ type Connection struct {
 	// Cluster and User identify the stored login, if that is used. The user may log in elsewhere while the job waits.
 	Cluster *devicelock.Cluster `json:"Cluster"`
 	User    string              `json:"User"`
+	// Token is what the token file had at the submission, if there is one. The file may get another user's token while the job waits.
+	Token string `json:"Token,omitempty"`
+}
+
+// Client is a client for a Connection.
+type Client struct {
+	*client.Client
+	// KeptToken is as in dispatch.Fleet.
+	KeptToken func() string
 }
 
 // RunFlags returns the flags with which "treenode run" makes the same connection.
@@ -42,7 +52,7 @@ func (c *Connection) key() string {
 
 // clients shares one client among the jobs with the same Connection.
 type clients struct {
-	connect func(context.Context, *Connection) (*client.Client, error)
+	connect func(context.Context, *Connection) (*Client, error)
 
 	mu    sync.Mutex
 	byKey map[string]*sharedClient
@@ -51,6 +61,7 @@ type clients struct {
 type sharedClient struct {
 	*client.Client
 
+	keptToken func() string
 	// release must be called once for each result of clients.get, when the client is no longer needed.
 	release func()
 	users   int
@@ -72,12 +83,19 @@ func (cs *clients) get(ctx context.Context, c *Connection) (*sharedClient, error
 		if err != nil {
 			return nil, err
 		}
-		shared = &sharedClient{Client: conn}
+		shared = &sharedClient{Client: conn.Client, keptToken: conn.KeptToken}
 		shared.release = func() { time.AfterFunc(recentFor, func() { cs.put(key) }) }
 		cs.byKey[key] = shared
 	}
 	shared.users++
 	return shared, nil
+}
+
+// keptToken returns Client.KeptToken for a connection that is in use.
+func (cs *clients) keptToken(c *Connection) func() string {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cmp.Or(cs.byKey[c.key()], new(sharedClient)).keptToken
 }
 
 func (cs *clients) put(key string) {

@@ -175,8 +175,9 @@ func (s *site) revive() *testWaiter {
 	url := s.store.URL
 	system := System{
 		Disk: w, Processes: w, CheckRequest: lifecycle.CheckRequest, Dispatch: lifecycle.Dispatch,
-		Connect: func(context.Context, *Connection) (*client.Client, error) {
-			return client.New([]string{url}, client.WithHTTPClient(&http.Client{Transport: w}))
+		Connect: func(context.Context, *Connection) (*Client, error) {
+			c, err := client.New([]string{url}, client.WithHTTPClient(&http.Client{Transport: w}))
+			return &Client{Client: c}, err
 		},
 		Host:         func(devicelock.Dir) (string, error) { return siteHost, nil },
 		EndsAtLogout: func(context.Context) bool { return false },

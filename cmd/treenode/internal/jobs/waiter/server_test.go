@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/order"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -21,7 +20,7 @@ func newStore(t *testing.T) store { return store{Dir(t.TempDir()), OSDisk{}} }
 
 // newTestServer returns a server that cannot connect to a cluster.
 func newTestServer(t *testing.T) *server {
-	connect := func(context.Context, *Connection) (*client.Client, error) { return nil, errors.New("no cluster") }
+	connect := func(context.Context, *Connection) (*Client, error) { return nil, errors.New("no cluster") }
 	return newServer(Dir(t.TempDir()), System{Disk: OSDisk{}, Connect: connect})
 }
 
