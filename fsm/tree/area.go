@@ -51,14 +51,11 @@ func (a *Area) Providers() iter.Seq[Provider] {
 	}
 }
 
-// scanCostReaches reports whether scanning the area would visit at least budget providers and claims.
-func (a *Area) scanCostReaches(budget int) bool {
+// scanCostReaches reports whether scanning the area for a class would visit at least budget providers and claims.
+func (a *Area) scanCostReaches(class uint32, budget int) bool {
 	for _, number := range a.numbers {
 		budget--
-		a.s.claims.Ascend(claimKey{provider: number}, func(k claimKey, _ struct{}) bool {
-			if k.provider != number {
-				return false
-			}
+		a.s.ascendClaims(number, class, UUID{}, func(UUID) bool {
 			budget--
 			return budget > 0
 		})

@@ -209,7 +209,10 @@ func (s *State) checkConsumers() error {
 	if claims != s.claims.Len() {
 		return fmt.Errorf("the index has %d claims, but the consumers have %d", s.claims.Len(), claims)
 	}
-	return s.checkUsage(all)
+	if err := s.checkUsage(all); err != nil {
+		return err
+	}
+	return s.checkClassClaims(all)
 }
 
 // checkIndexSizes detects index entries without a record. Every record's entries are known to exist, so

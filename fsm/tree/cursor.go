@@ -8,11 +8,12 @@ import (
 )
 
 // cursor iterates over consumers in UUID order: those in an owner's list or, if consumers is nil, those
-// with claims on provider.
+// with claims on provider, as ascendClaims finds them for class.
 type cursor struct {
 	next      UUID
 	consumers *persistent.Ledger[UUID, struct{}]
 	provider  uint32
+	class     uint32
 }
 
 // advance moves to the next consumer and reports whether there is one.
@@ -28,9 +29,7 @@ func (f *cursor) advance(s *State) bool {
 	if f.consumers != nil {
 		f.consumers.Ascend(last, func(uuid UUID, _ struct{}) bool { return visit(uuid) })
 	} else {
-		s.claims.Ascend(claimKey{f.provider, last}, func(k claimKey, _ struct{}) bool {
-			return k.provider == f.provider && visit(k.consumer)
-		})
+		s.ascendClaims(f.provider, f.class, last, visit)
 	}
 	return found
 }

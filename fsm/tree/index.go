@@ -148,5 +148,9 @@ func (s *State) indexClaims(e *persistent.Edit, allocations int) error {
 		}
 	}
 	s.claims = l.Ledger(searchClaim, searchClaim)
-	return s.checkUsage(all)
+	if err := s.checkUsage(all); err != nil {
+		return err
+	}
+	s.loadClassClaims(e, all)
+	return nil
 }

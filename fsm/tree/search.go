@@ -57,12 +57,17 @@ func (r Room) Fits(amount int64) bool {
 	return amount >= r.MinUnit && amount <= r.MaxUnit && amount%r.StepSize == 0 && amount <= r.Free
 }
 
-// RoomOf returns the provider's free capacity of the class with the given number.
+// RoomOf returns the provider's free capacity of the class with the given number. For a numbered inventory,
+// MaxUnit is at most the number of ids that a claim can have.
 func (p Provider) RoomOf(class uint32) (Room, bool) {
 	for i := range p.r.inventories { // few: faster than a binary search
 		if inv := &p.r.inventories[i]; inv.class == class {
 			capacity := inv.capacity()
-			return Room{int64(inv.minUnit), int64(inv.maxUnit), int64(inv.stepSize), capacity - inv.used, capacity}, true
+			maxUnit := int64(inv.maxUnit)
+			if p.r.rangesOf(class) != "" {
+				maxUnit = min(maxUnit, maxConsumerIDs)
+			}
+			return Room{int64(inv.minUnit), maxUnit, int64(inv.stepSize), capacity - inv.used, capacity}, true
 		}
 	}
 	return Room{}, false
