@@ -68,16 +68,8 @@ func (e *explainer) largestLowerAmount(i int) int64 {
 		}
 		class := e.plan.classes[e.plan.kinds[k].needs[at].class].number
 		for j := range e.examined {
-			if e.examined[j].fails[k]&^(1<<i) != 0 {
-				continue
-			}
-			room, ok := e.examined[j].provider.RoomOf(class)
-			if !ok {
-				continue
-			}
-			amount := min(room.Free, room.MaxUnit, wanted-1)
-			if amount -= amount % room.StepSize; amount >= room.MinUnit {
-				largest = max(largest, amount)
+			if e.examined[j].fails[k]&^(1<<i) == 0 {
+				largest = max(largest, lowerAmountOn(e.examined[j].provider, class, wanted))
 			}
 		}
 	}

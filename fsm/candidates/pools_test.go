@@ -1,0 +1,91 @@
+package candidates
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/idset"
+)
+
+// sharedPoolsOf returns a state with a sharing root in one aggregate for each list of inventories.
+func sharedPoolsOf(t testing.TB, pools ...[]tree.InventoryOf) *tree.State {
+	t.Helper()
+	s := tree.New().WithRules(tree.RulesNewest)
+	for i, inventories := range pools {
+		name := fmt.Sprint("pool", i)
+		ref := tree.ByName(name)
+		var err error
+		s, _, err = s.Apply(1, tree.Txn{Ops: []tree.Op{
+			tree.CreateProvider{UUID: tree.UUID{1, byte(i >> 8), byte(i)}, Name: name}, //nolint:gosec // cut into bytes
+			tree.SetInventories{Provider: ref, Inventories: inventories},
+			tree.ChangeTraits{Provider: ref, Traits: []string{sharingTrait}},
+			tree.ChangeAggregates{Provider: ref, Aggregates: []tree.UUID{{9}}},
+		}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+func poolInventory(class string, total uint32, numbered bool) tree.InventoryOf {
+	pool := tree.InventoryOf{Class: class, Total: int64(total), MinUnit: 1, MaxUnit: int64(total), StepSize: 1, Ratio: tree.One}
+	if numbered {
+		pool.IDs = idset.Ranges(idset.ListOf([]idset.ID{{Lo: 1}, {Lo: uint64(total)}}))
+	}
+	return pool
+}
+
+func TestSearchOffersNoMoreIDsThanAClaimCanHave(t *testing.T) {
+	const address, disk = "IPV4_ADDRESS", "DISK_GB"
+	numbered := []tree.InventoryOf{poolInventory(address, 5000, true), poolInventory(disk, 5000, true)}
+	counted := []tree.InventoryOf{poolInventory(address, 5000, false)}
+	for name, c := range map[string]struct {
+		state     *tree.State
+		resources []Resource
+		rejected  bool
+		provider  string
+	}{
+		"the most":       {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 1000}}, false, "pool0"},
+		"one more":       {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 1001}}, true, ""},
+		"two classes":    {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 600}, {Class: disk, Amount: 600}}, true, ""},
+		"a counted pool": {sharedPoolsOf(t, numbered, counted), []Resource{{Class: address, Amount: 1001}}, false, "pool1"},
+	} {
+		r := Request{Groups: []Group{{Resources: c.resources}}, Rules: OneMachine, Nested: true}
+		if got := r.CheckIDLimits(c.state, 1); (got != nil) != c.rejected {
+			t.Errorf("%s: got the rejection %v, want one = %t", name, got, c.rejected)
+		}
+		if c.rejected {
+			continue
+		}
+		placed, _, err := Choose(c.state, 1, &Choice{Request: r, Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{7}}}})
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got, _ := c.state.Find(placed.Consumers[0].Allocations[0].Provider); got.Name() != c.provider {
+			t.Errorf("%s: got %s, want %s", name, got.Name(), c.provider)
+		}
+	}
+}
+
+// BenchmarkExplainAmongSharedPools measures the explanation for a class that none of many different pools has.
+func BenchmarkExplainAmongSharedPools(b *testing.B) {
+	for _, n := range []uint32{400, 4000} {
+		var pools [][]tree.InventoryOf
+		for i := range n {
+			pools = append(pools, []tree.InventoryOf{poolInventory("IPV4_ADDRESS", 10+i, false)})
+		}
+		s := sharedPoolsOf(b, pools...)
+		for name, rules := range map[string]Rules{"machine": OneMachine, "placement": PerClass} {
+			r := &Request{Groups: []Group{{Resources: []Resource{{Class: "DISK_GB", Amount: 1}, {Class: "IPV4_ADDRESS", Amount: 1}}}}, Rules: rules, Nested: true}
+			b.Run(fmt.Sprintf("%s/pools=%d", name, n), func(b *testing.B) {
+				for b.Loop() {
+					if _, err := Explain(s, r); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
