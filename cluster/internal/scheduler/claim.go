@@ -26,6 +26,7 @@ type Claim struct {
 	project, user string
 	shape         Shape
 	amounts       []candidates.Resource // totals over all consumers, one per class
+	classes       []string              // those of amounts, in the same order
 	limitParts    []limitPart           // what the amounts count towards limits, with the user's limits first
 	gpus          int64                 // the total of GPUs
 	size          int                   // approximate memory in bytes
@@ -69,6 +70,7 @@ func NewClaim(choice *candidates.Choice, within ...tree.UUID) *Claim {
 			if !ok {
 				i, index[res.Class] = len(c.amounts), len(c.amounts)
 				c.amounts = append(c.amounts, candidates.Resource{Class: res.Class})
+				c.classes = append(c.classes, res.Class)
 			}
 			c.amounts[i].Amount += res.Amount * int64(len(choice.Consumers))
 		}
@@ -120,7 +122,7 @@ func (c *Claim) competes(o *Claim) bool {
 }
 
 func (c *Claim) sharesClassWith(o *Claim) bool {
-	return slices.ContainsFunc(o.amounts, func(theirs candidates.Resource) bool { return c.wants(theirs.Class) })
+	return slices.ContainsFunc(o.classes, c.wants)
 }
 
 // bySubtree holds groups by their claims' Below.
@@ -154,7 +156,7 @@ func (c *Claim) avoids(p tree.Provider) bool {
 }
 
 func (c *Claim) wantsClassOf(p tree.Provider) bool {
-	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return p.HasClass(res.Class) })
+	return slices.ContainsFunc(c.classes, p.HasClass)
 }
 
 // isInJob reports whether the claim is made from within a job.
@@ -165,7 +167,7 @@ func (c *Claim) isInJob() bool { return len(c.within) > 0 }
 func (c *Claim) isNested() bool { return c.isInJob() && c.choice.Lease != 0 }
 
 func (c *Claim) wants(class string) bool {
-	return slices.ContainsFunc(c.amounts, func(res candidates.Resource) bool { return res.Class == class })
+	return slices.Contains(c.classes, class)
 }
 
 // isOnOneMachine reports whether the claim names its machine, or a part of it.

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -17,12 +18,14 @@ import (
 
 // A crowd is what a part omits. It is immutable.
 type crowd struct {
-	// kinds describe the omitted providers, except for those in avoid.
+	// kinds describe the omitted providers, except for those in avoid. It is empty if only claims are omitted.
 	kinds []kind
 	avoid []tree.UUID
-	// size is the size of the sample.
+	// size is how many twins of each kind, and how many claims on each provider, the part reads at least. It exceeds
+	// the amount that the part needs, and only claims for the part's class count. So if the claims in the sample all end,
+	// the part has room.
 	size int64
-	// first are consumers that are read besides the sample.
+	// first are consumers that are read besides the sample, each once. They may have ended, or have another class.
 	first []tree.UUID
 }
 
@@ -61,10 +64,10 @@ func (p *part) isCrowded() bool { return p.crowd != nil }
 
 func (pl *plan) isCrowded() bool { return slices.ContainsFunc(pl.parts, (*part).isCrowded) }
 
-// isKeptInCrowd reports whether an earlier entry waits for a provider, although r.state may not hide it.
-func (r *Round) isKeptInCrowd(provider tree.Provider) bool {
+// isKeptInCrowd reports whether an earlier entry waits for a provider's class, although r.state may not hide it.
+func (r *Round) isKeptInCrowd(provider tree.Provider, class string) bool {
 	return slices.ContainsFunc(r.crowded, func(res *reservation) bool {
-		return slices.ContainsFunc(res.lacking, func(p *part) bool { return p.inCrowd(provider) })
+		return slices.ContainsFunc(res.lacking, func(p *part) bool { return p.class == class && p.inCrowd(provider) })
 	})
 }
 
@@ -118,12 +121,14 @@ func (p *part) extended(s *tree.State, consumers []tree.UUID) *part {
 	return &next
 }
 
-// claimsOn returns the claims on a usable provider, as far as the part reads them.
+// claimsOn returns the claims for the part's class on a usable provider, as far as the part reads them. It may
+// return others too.
 func (p *part) claimsOn(s *tree.State, provider tree.Provider) []tree.Consumer {
 	if p.crowd == nil {
-		return slices.Collect(provider.Claims(tree.UUID{}))
+		all, _ := sampleClaims(provider, p.class, math.MaxInt64)
+		return all
 	}
-	sample, more := sampleClaims(provider, p.crowd.size)
+	sample, more := sampleClaims(provider, p.class, p.crowd.size)
 	if !more {
 		return sample
 	}
@@ -146,7 +151,7 @@ func (pl *plan) firstInCrowds(s *tree.State, endOf func(tree.Consumer) tree.Time
 		helps := func(c tree.Consumer) bool {
 			return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return p.canUse(a) && !service.Out(a.Provider) })
 		}
-		found := firstToEnd(s, p.crowd.size, helps, func(id tree.UUID, _ tree.Hold) tree.Time {
+		found := firstToEnd(s, p.class, p.crowd.size, helps, func(id tree.UUID, _ tree.Hold) tree.Time {
 			if c, exists := s.FindConsumer(id); exists {
 				return endOf(c)
 			}
@@ -162,11 +167,15 @@ func (pl *plan) exact(s *tree.State, endOf func(tree.Consumer) tree.Time) *plan 
 	return pl.extended(s, pl.firstInCrowds(s, endOf))
 }
 
-// firstToEnd returns up to n consumers that count and have an end, the earliest first. It reads all holds of s.
-func firstToEnd(s *tree.State, n int64, counts func(tree.Consumer) bool, endOf func(tree.UUID, tree.Hold) tree.Time) (consumers []tree.UUID) {
+// firstToEnd returns up to n consumers that count and have an end, the earliest first. Only holders of the class may count.
+// It passes over their holds, and calls endOf only for those whose Until is early enough.
+func firstToEnd(s *tree.State, class string, n int64, counts func(tree.Consumer) bool, endOf func(tree.UUID, tree.Hold) tree.Time) (consumers []tree.UUID) {
 	var first []ending
 	latest := never
-	for id, hold := range s.Holds(tree.UUID{}) {
+	for id, hold := range s.HoldsAmong([]string{class}) {
+		if hold.Until-handover >= latest && s.HasOwnEnd(id, hold) {
+			continue
+		}
 		at := endOf(id, hold)
 		if at >= latest {
 			continue

@@ -70,10 +70,11 @@
 // # Pools
 //
 // A plan reads only a sample of a large pool of things (pool.go, crowd.go), so its cost does not depend on the pool's size.
-// These cases still read all holds or all of a pool:
+// Each class has a sample of its own, and neither plans nor forecasts read a pool's claims for other classes. These cases
+// still make a quick pass over the holds of a class, or read all of a pool:
 //
 //   - a backfill in the pool, an extension of one, and a forecast;
-//   - a plan that chooses among several large pools, or whose sample has an endless claim (a quick pass over the holds);
+//   - a plan that chooses among several large pools, or whose sample has an endless claim;
 //   - ids that are shared through aggregates, which every search for their class reads.
 //
 // An entry that needs GPUs and something from a pool, such as a licence, keeps its GPUs reserved on one machine while it

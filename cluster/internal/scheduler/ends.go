@@ -88,24 +88,24 @@ func (e ending) compare(o ending) int {
 	return cmp.Or(cmp.Compare(e.at, o.at), cmp.Compare(o.jobSince, e.jobSince), slices.Compare(e.consumer[:], o.consumer[:]))
 }
 
-// endingsOf returns the declared ends of some consumers, the earliest first.
-func (s *Scheduler) endingsOf(state *tree.State, consumers iter.Seq[tree.UUID]) []ending {
-	return endingsBy(state, consumers, func(c tree.Consumer) tree.Time { return s.endOf(state, c) })
+// endingOf returns the ending of a claim at a time.
+func endingOf(c tree.Consumer, at tree.Time) ending {
+	e := ending{at: at, jobSince: never, consumer: c.UUID()}
+	if hold, _ := c.Hold(); hold.Lease != 0 {
+		e.jobSince = c.CreatedAt()
+	}
+	return e
 }
 
-// endingsBy returns the ends that endOf knows for some consumers, the earliest first.
-func endingsBy(state *tree.State, consumers iter.Seq[tree.UUID], endOf func(tree.Consumer) tree.Time) (all []ending) {
+// endingsOf returns the declared ends of some consumers, the earliest first.
+func (s *Scheduler) endingsOf(state *tree.State, consumers iter.Seq[tree.UUID]) (all []ending) {
 	for id := range consumers {
 		c, exists := state.FindConsumer(id)
 		if !exists {
 			continue
 		}
-		if end := endOf(c); end != undeclared && end != never {
-			e := ending{at: end, jobSince: never, consumer: id}
-			if hold, _ := c.Hold(); hold.Lease != 0 {
-				e.jobSince = c.CreatedAt()
-			}
-			all = append(all, e)
+		if end := s.endOf(state, c); end != undeclared && end != never {
+			all = append(all, endingOf(c, end))
 		}
 	}
 	slices.SortFunc(all, ending.compare)

@@ -61,7 +61,8 @@ func (f *farm) addPool(p poolSpec) {
 	}
 }
 
-// newPoolHistory has two pools that are too large to be read whole, and two small ones. All are full.
+// newPoolHistory has two pools that are too large to be read whole, and two small ones. All are full. One large and one
+// small pool have their addresses in one inventory, beside over a thousand claims for another class.
 func newPoolHistory(t *testing.T, seed uint64, uncached bool) *history {
 	t.Helper()
 	h := &history{farm: newFarm(t, 0, 0), random: rand.New(rand.NewPCG(seed, 1))} //nolint:gosec // a test's
@@ -73,7 +74,11 @@ func newPoolHistory(t *testing.T, seed uint64, uncached bool) *history {
 	}
 	for i, size := range []int{100, 80, 3, 2} {
 		hold := []func(int) tree.SetHold{leased, timed, timed, mostlyEndless}[h.random.IntN(4)]
-		h.addPool(poolSpec{id: 1 + i, size: size, parent: parent, single: h.random.IntN(3) == 0, hold: hold})
+		isMixed := i%2 == int(seed%2) //nolint:gosec // 0 or 1
+		h.addPool(poolSpec{id: 1 + i, size: size, parent: parent, single: h.random.IntN(3) == 0 || isMixed, hold: hold})
+		if isMixed {
+			h.addBystanders(tree.ByUUID(num(1+i)), manyBystanders, []func(int) tree.SetHold{leased, timed, endless}[h.random.IntN(3)])
+		}
 		h.pass(10 * time.Minute)
 	}
 	for i := range 6 {
@@ -88,7 +93,7 @@ func newPoolHistory(t *testing.T, seed uint64, uncached bool) *history {
 
 // stepInPools applies one random event. It returns the rejection of an extension, if it tries one.
 func (h *history) stepInPools() (rejected *tree.Error) {
-	running := slices.Collect(allHolds(h.state))
+	running := h.running()
 	switch n := h.random.IntN(20); {
 	case n < 5:
 		h.arrive(lasts(h.randomDuration()))
