@@ -17,8 +17,8 @@ import (
 // This file reads ids as other tools write them. A notation with one meaning is read. Any other is refused, and the message
 // shows what to write.
 
-// maxEntries limits the entries of a text, before adjacent ones are merged.
-const maxEntries = 1 << 16
+// maxEntries limits the entries of a text that do not continue the entry before them, and so the memory for sorting them.
+const maxEntries = 1 << 20
 
 const rangeForms = "write ID, FIRST-LAST or ADDRESS/LENGTH, with commas between them"
 
@@ -109,16 +109,20 @@ func parseRanges(text string, strict bool) (Ranges, error) {
 	if text == "" {
 		return "", nil
 	}
-	if strings.Count(text, ",") >= maxEntries {
-		return "", errTooManyRanges
-	}
 	var all [][2]ID
 	for part := range strings.SplitSeq(text, ",") {
 		r, err := parseRange(strings.TrimSpace(part), strict)
 		if err != nil {
 			return "", err
 		}
-		all = append(all, r)
+		switch n := len(all); {
+		case n > 0 && all[n-1][1].Add(1) == r[0]:
+			all[n-1][1] = r[1]
+		case n == maxEntries:
+			return "", fmt.Errorf("the list has over %d separate entries; sort it, or write ranges as FIRST-LAST", maxEntries)
+		default:
+			all = append(all, r)
+		}
 	}
 	slices.SortFunc(all, func(a, b [2]ID) int { return a[0].Compare(b[0]) })
 	var ends []ID
