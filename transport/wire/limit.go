@@ -37,6 +37,8 @@ type LimitExceeded struct {
 	// MoreHolders counts those omitted from the list.
 	Holders     []Holder `json:"holders,omitempty"`
 	MoreHolders int64    `json:"more_holders,omitempty"`
+	// HoldersIncomplete is set if there are too many claims to read. Holders and MoreHolders then cover only some.
+	HoldersIncomplete bool `json:"holders_incomplete,omitempty"`
 	// User is set, and Project is empty, if the limit is a user's. For DurationClass the numbers are
 	// seconds: Used since the claim's start, and More from now on.
 	User string `json:"user,omitempty"`
