@@ -6,14 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
@@ -83,118 +80,6 @@ func (e controlEscaper) Write(text []byte) (int, error) {
 // isUnescapedControl reports whether a terminal may act on r, although encoders leave it as it is.
 func isUnescapedControl(r rune) bool {
 	return r > '~' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r))
-}
-
-// Table prints a header and rows, wrapped to the output width. The columns named in wide appear
-// only with -o wide.
-func Table(out io.Writer, header []string, rows [][]string, wide ...string) error {
-	p, ok := out.(*Page)
-	all := ok && p.Wide
-	if !all && len(wide) > 0 {
-		narrow := func(cells []string) []string {
-			var kept []string
-			for i, cell := range cells {
-				if i >= len(header) || !slices.Contains(wide, header[i]) {
-					kept = append(kept, cell)
-				}
-			}
-			return kept
-		}
-		shown := make([][]string, len(rows))
-		for i, r := range rows {
-			shown[i] = narrow(r)
-		}
-		header, rows = narrow(header), shown
-	}
-	t := columns(rows)
-	t.AppendHeader(row(header))
-	if !all && !(ok && p.noWrap) {
-		t.SetColumnConfigs(fitColumns(append([][]string{header}, rows...), Width(out)))
-	}
-	_, err := io.WriteString(out, t.Render()+"\n")
-	return err
-}
-
-// columnGap is how many spaces are between columns.
-const columnGap = 2
-
-// minWrapWidth is the shortest cell that may be wrapped, so that "with its holder" stays on one
-// line.
-const minWrapWidth = 16
-
-// fitColumns narrows the widest columns until a row fits in width. Cells wrap only between words
-// and are never truncated.
-func fitColumns(rows [][]string, width int) []table.ColumnConfig {
-	columnCount := 0
-	for _, r := range rows {
-		columnCount = max(columnCount, len(r))
-	}
-	widths, minWidths := make([]int, columnCount), make([]int, columnCount)
-	for _, r := range rows {
-		for i, cell := range r {
-			cell = treeview.Printable(cell)
-			widths[i] = max(widths[i], text.StringWidth(cell))
-			if short := text.StringWidth(cell); short < minWrapWidth {
-				minWidths[i] = max(minWidths[i], short)
-			}
-			for word := range strings.FieldsSeq(cell) {
-				minWidths[i] = max(minWidths[i], text.StringWidth(word))
-			}
-		}
-	}
-	total := -columnGap
-	for _, w := range widths {
-		total += w + columnGap
-	}
-	narrower := map[int]bool{}
-	for total > width {
-		widest := -1
-		for i, w := range widths {
-			if w > minWidths[i] && (widest < 0 || w > widths[widest]) {
-				widest = i
-			}
-		}
-		if widest < 0 {
-			break
-		}
-		widths[widest]--
-		total--
-		narrower[widest] = true
-	}
-	var configs []table.ColumnConfig
-	for i, w := range widths {
-		if narrower[i] {
-			configs = append(configs, table.ColumnConfig{Number: i + 1, WidthMax: w, WidthMaxEnforcer: text.WrapSoft})
-		}
-	}
-	return configs
-}
-
-// Pairs prints one name and value per line, aligned.
-func Pairs(out io.Writer, pairs [][]string) error {
-	_, err := io.WriteString(out, columns(pairs).Render()+"\n")
-	return err
-}
-
-func columns(rows [][]string) table.Writer {
-	t := table.NewWriter()
-	style := table.StyleDefault
-	style.Options = table.OptionsNoBordersAndSeparators
-	style.Box.PaddingLeft, style.Box.PaddingRight = "", strings.Repeat(" ", columnGap)
-	t.SetStyle(style)
-	t.SuppressTrailingSpaces()
-	for _, r := range rows {
-		t.AppendRow(row(r))
-	}
-	return t
-}
-
-func row(cells []string) table.Row {
-	r := make(table.Row, len(cells))
-	for i, c := range cells {
-		r[i] = treeview.Printable(c)
-	}
-	return r
 }
 
 // Names prints one name per line.

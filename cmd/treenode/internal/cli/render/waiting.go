@@ -33,12 +33,20 @@ func ShortageText(s *wire.Shortage) string {
 		held = append(held, who+" has "+amount(h.Amount))
 	}
 	if more := s.MoreHolders + int64(len(s.Holders)-len(held)); more > 0 {
-		held = append(held, "and "+phrase.Count(more, "other"))
+		held = append(held, "and "+CountHolders(more, s.HoldersIncomplete, "other"))
 	}
 	if held != nil {
 		text += ": " + strings.Join(held, ", ")
 	}
 	return treeview.Printable(text)
+}
+
+// CountHolders formats a number of holders, which is only a lower bound if the list of holders is incomplete.
+func CountHolders(n int64, incomplete bool, noun string) string {
+	if incomplete {
+		return "at least " + phrase.Count(n, noun)
+	}
+	return phrase.Count(n, noun)
 }
 
 // memory formats mebibytes, in gibibytes if that loses little.

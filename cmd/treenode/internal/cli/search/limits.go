@@ -11,7 +11,6 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/limittext"
-	"github.com/treenode/treenode/internal/phrase"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -31,7 +30,7 @@ func ExceedsText(l *wire.LimitExceeded) string {
 		text += ": " + strings.Join(held, ", ")
 	}
 	if more := l.MoreHolders + int64(len(l.Holders)-len(held)); more > 0 {
-		text += fmt.Sprintf(", and the rest by %s", phrase.Count(more, "other"))
+		text += fmt.Sprintf(", and the rest by %s", render.CountHolders(more, l.HoldersIncomplete, "other"))
 	}
 	return text
 }

@@ -25,7 +25,7 @@ func (s *Session) PrintClaims(out io.Writer, list []wire.Consumer, names lookup.
 		ends := render.EndText(&c, now)
 		anyExpires = anyExpires || ends != ""
 		for _, a := range c.Allocations {
-			claimed := render.Claimed(a.Resources, a.IDs)
+			claimed := render.ClaimedBriefly(out, a.Resources, a.IDs)
 			if filter.Provider == "" {
 				claimed = names.Name(a.Provider) + ":" + claimed
 			}

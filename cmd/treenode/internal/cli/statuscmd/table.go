@@ -7,6 +7,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 )
 
@@ -35,7 +36,7 @@ func (s screen) layOut(columns []string, rows [][]string, drop string) string {
 			row[i] = treeview.Printable(row[i])
 			runsAcross := i == len(row)-1 && len(row) < len(columns)
 			if i < len(columns) && !runsAcross {
-				widths[i] = max(widths[i], text.StringWidth(row[i]))
+				widths[i] = max(widths[i], min(text.StringWidth(row[i]), render.MaxColumnWidth))
 			}
 		}
 	}
@@ -52,7 +53,9 @@ func (s screen) layOut(columns []string, rows [][]string, drop string) string {
 			case i == len(row)-1 && i < len(columns)-1:
 				line += cell
 			case widths[i] > 0:
-				cell = cut(cell, widths[i])
+				if s.width > 0 {
+					cell = cut(cell, widths[i])
+				}
 				line += cell + strings.Repeat(" ", max(0, widths[i]-text.StringWidth(cell))+columnGap)
 			}
 		}
