@@ -61,7 +61,7 @@ func TestSearchOffersNoMoreIDsThanAClaimCanHave(t *testing.T) {
 		}
 		placed, _, err := Choose(c.state, 1, &Choice{Request: r, Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{7}}}})
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: got the error %v, want a claim", name, err)
 		}
 		if got, _ := c.state.Find(placed.Consumers[0].Allocations[0].Provider); got.Name() != c.provider {
 			t.Errorf("%s: got %s, want %s", name, got.Name(), c.provider)
