@@ -30,14 +30,15 @@ const (
 
 func main() {
 	rounds := flag.Int("rounds", 10, "`number` of rounds in each of the ten periods")
+	claims := flag.Int("claims", 640, "`number` of claims for addresses in each round")
 	program := flag.String("program", "", "the treenode to test (default: that of this tree)")
 	flag.Parse()
-	if *rounds < 1 || flag.NArg() > 0 {
+	if *rounds < 1 || *claims < 0 || flag.NArg() > 0 {
 		flag.Usage()
 		os.Exit(exitUsage)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, *program, *rounds)
+	err := run(ctx, *program, *rounds, *claims)
 	stop()
 	if err == nil {
 		return
@@ -50,14 +51,14 @@ func main() {
 }
 
 // run starts the cluster and tests it. After a failure, it keeps the nodes' logs.
-func run(ctx context.Context, program string, rounds int) error {
+func run(ctx context.Context, program string, rounds, claims int) error {
 	dir, err := os.MkdirTemp("", "treenode-ageing-")
 	if err != nil {
 		return err
 	}
 	program, err = stage.Program(ctx, program, dir)
 	if err == nil {
-		err = runIn(ctx, dir, program, rounds)
+		err = runIn(ctx, dir, program, rounds, claims)
 	}
 	if logs, _ := filepath.Glob(filepath.Join(dir, "*.log")); err != nil && len(logs) > 0 {
 		return fmt.Errorf("%w\nthe nodes' logs are in %s", err, dir)
@@ -65,7 +66,7 @@ func run(ctx context.Context, program string, rounds int) error {
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
-func runIn(ctx context.Context, dir, program string, rounds int) (err error) {
+func runIn(ctx context.Context, dir, program string, rounds, claims int) (err error) {
 	profilePorts, err := local.FreePorts(nodes)
 	if err != nil {
 		return err
@@ -86,7 +87,7 @@ func runIn(ctx context.Context, dir, program string, rounds int) (err error) {
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	t := &trial{
 		cluster: cluster, rounds: rounds, profilePorts: profilePorts, away: nobody,
-		reconciler: newReconciler(cluster, program),
+		reconciler: newReconciler(cluster, program, claims),
 	}
 	start := time.Now()
 	first, last, err := t.play(ctx)

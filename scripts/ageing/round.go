@@ -34,9 +34,10 @@ type reconciler struct {
 	program   string
 	endpoints string
 	site      []client.PopulateProvider
+	claims    int // for addresses, in each round
 }
 
-func newReconciler(cluster *stage.Cluster, program string) *reconciler {
+func newReconciler(cluster *stage.Cluster, program string, claims int) *reconciler {
 	site := []client.PopulateProvider{{Name: "site"}}
 	for i := range siteHosts {
 		site = append(site, client.PopulateProvider{
@@ -52,7 +53,7 @@ func newReconciler(cluster *stage.Cluster, program string) *reconciler {
 			})
 		}
 	}
-	return &reconciler{cluster.Client, program, strings.Join(cluster.Endpoints(), ","), site}
+	return &reconciler{cluster.Client, program, strings.Join(cluster.Endpoints(), ","), site, claims}
 }
 
 func siteHost(i int) string { return fmt.Sprintf("host-%04d", i%siteHosts) }
@@ -64,7 +65,7 @@ func (r *reconciler) round(ctx context.Context, n int) error {
 		play func(context.Context, int) error
 	}{
 		{"populate", r.populate}, {"apply", r.replaceRentedHosts}, {"bulk claims", r.claimAndRelease},
-		{"locks", r.lockEachKey}, {"traits and classes", r.createAndRemoveNames},
+		{"locks", r.lockEachKey}, {"traits and classes", r.createAndRemoveNames}, {"addresses", r.useSubnets},
 	} {
 		if err := step.play(ctx, n); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
