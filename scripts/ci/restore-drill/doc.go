@@ -5,7 +5,9 @@
 //
 //   - every write acknowledged up to the archive's index is present;
 //   - all three nodes have the archive's state, except for the numbers that a
-//     restore raises;
+//     restore raises and the ids that it skips;
+//   - the pool gives out no address that a lost claim has, and that claim can
+//     get its address back by name;
 //   - a client that uses an old generation gets a conflict, and a request
 //     recorded in the archive is not executed again;
 //   - an archive with one flipped bit and a non-empty directory are rejected,

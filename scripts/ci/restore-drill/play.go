@@ -33,6 +33,7 @@ type lostCluster struct {
 	writes     []acknowledged
 	requestID  string // of a change that is in the archive
 	generation uint64 // of trackedProvider, as a client last saw it
+	address    string // that a claim got after the archive was taken
 }
 
 // trackedProvider is the provider whose generation a client remembers.
@@ -71,6 +72,9 @@ func (d *drill) runAndLoseCluster(ctx context.Context, c *client.Client) (p lost
 	if _, err := c.CreateProvider(client.WithRequestID(ctx, p.requestID), wire.CreateProvider{Name: trackedProvider}); err != nil {
 		return p, err
 	}
+	if err := createPool(ctx, c); err != nil {
+		return p, err
+	}
 	d.logf("three nodes take writes")
 	l := startLoad(c)
 	stopped := false
@@ -97,6 +101,10 @@ func (d *drill) runAndLoseCluster(ctx context.Context, c *client.Client) (p lost
 	}
 	if newest <= p.archive.Index {
 		return p, fmt.Errorf("nothing was written after the archive of index %d", p.archive.Index)
+	}
+	p.address, err = claimAddress(ctx, c)
+	if err != nil {
+		return p, err
 	}
 	if _, err := c.SetTraits(ctx, trackedProvider, []string{"HW_CPU_X86_AVX"}); err != nil {
 		return p, err
@@ -198,6 +206,7 @@ func (d *drill) check(ctx context.Context, c *client.Client, p lostCluster, foun
 		return err
 	}
 	digest, err := originalDigest(view, founded.RaisedBy)
+	want := cluster.Digest((&fsm.View{Tree: p.view.Tree.WithRotationsMoved()}).Digest())
 	switch {
 	case err != nil:
 		return err
@@ -205,11 +214,14 @@ func (d *drill) check(ctx context.Context, c *client.Client, p lostCluster, foun
 		return errors.New("the new cluster has the id of the old one")
 	case now.Providers != p.archive.Providers || now.Consumers != p.archive.Consumers:
 		return fmt.Errorf("%d providers and %d consumers were restored of %d and %d", now.Providers, now.Consumers, p.archive.Providers, p.archive.Consumers)
-	case digest.String() != p.archive.Digest:
-		return fmt.Errorf("with the generation bump undone the digest is %v, the archive's is %s", digest, p.archive.Digest)
+	case digest != want:
+		return fmt.Errorf("with the generation bump undone the digest is %v; with its ids skipped, the archive's is %v", digest, want)
 	}
-	d.logf("all three have the archive's state, except for the generation bump")
+	d.logf("all three have the archive's state, except for the generation bump and the skipped ids")
 	if err := d.checkWrites(view, p); err != nil {
+		return err
+	}
+	if err := d.checkPool(ctx, c, p.address); err != nil {
 		return err
 	}
 	return d.checkClients(ctx, c, p)
