@@ -11,6 +11,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/idset"
 )
 
 // expiredClaims makes claims of plainUser for one VCPU of host-0, and lets their leases run out.
@@ -39,6 +40,18 @@ func expiredClaims(t *testing.T, nodes []*testNode, count int) (consumers []tree
 }
 
 const jobPID = 4711
+
+func TestUnreportedJobResumesItsIDsInACordonedPool(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := start(t, 3, nil)
+		createHosts(t, nodes[0], 1, 2)
+		numbered := tree.InventoryOf{Class: "VCPU", Total: 2, MinUnit: 1, MaxUnit: 2, StepSize: 1, Ratio: tree.One, IDs: idset.Ranges(idset.ListOf([]idset.ID{{}, {Lo: 1}}))}
+		nodes[0].propose(command(t, tree.SetInventories{Provider: tree.ByName("host-0"), Inventories: []tree.InventoryOf{numbered}}))
+		consumer := expiredClaims(t, nodes, 1)[0]
+		nodes[0].propose(command(t, tree.CordonProvider{Provider: tree.ByName("host-0")}))
+		nodes[1].mustProposeAs(plainUser, command(t, tree.Resume{Consumer: consumer}))
+	})
+}
 
 // Without an agent's report, a resumption meets the obstacles of a new claim on every node. With one, it passes them.
 func TestOnlyReportedJobResumesPastObstacles(t *testing.T) {
