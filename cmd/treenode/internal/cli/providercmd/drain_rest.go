@@ -1,0 +1,150 @@
+package providercmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
+	"github.com/treenode/treenode/internal/machinemark"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+// This file decides what becomes of a claim's rest, its allocations outside the drained subtree. The rest is released
+// too if the claim loses its last machine, because nothing is left that would use or release it.
+
+// subtree returns the UUIDs of the drained providers.
+func (d *drain) subtree(ctx context.Context) (map[string]bool, error) {
+	subtree, err := d.s.Subtree(ctx, d.id)
+	below := map[string]bool{}
+	for i := range subtree.Providers {
+		below[subtree.Providers[i].UUID] = true
+	}
+	return below, err
+}
+
+// restOf returns the rest of a claim, and whether it is to be released too.
+func (d *drain) restOf(ctx context.Context, c wire.Consumer, below map[string]bool) (rest []wire.Allocation, released bool, _ error) {
+	rest = slices.DeleteFunc(slices.Clone(c.Allocations), func(a wire.Allocation) bool { return below[a.Provider] })
+	if len(rest) == 0 {
+		return nil, false, nil
+	}
+	if keepsMachine, err := d.usesMachine(ctx, rest); keepsMachine || err != nil {
+		return rest, false, err
+	}
+	hadMachine, err := d.usesMachine(ctx, c.Allocations)
+	return rest, hadMachine, err
+}
+
+// usesMachine reports whether any of the allocations is a counted amount of a computer's class, or is on a marked machine.
+func (d *drain) usesMachine(ctx context.Context, allocations []wire.Allocation) (bool, error) {
+	for _, a := range allocations {
+		for class := range a.Resources {
+			if !machinemark.IsThing(class) && len(a.IDs[class]) == 0 {
+				return true, nil
+			}
+		}
+		if on, err := d.isOnMachine(ctx, a.Provider); on || err != nil {
+			return on, err
+		}
+	}
+	return false, nil
+}
+
+// isOnMachine reports whether a provider or one of its ancestors is marked as a machine.
+func (d *drain) isOnMachine(ctx context.Context, id string) (bool, error) {
+	if on, known := d.onMachine[id]; known || id == "" {
+		return on, nil
+	}
+	p, err := d.s.Provider(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	on := machinemark.IsMarked(func(trait string) bool { return slices.Contains(p.Traits, trait) })
+	if !on {
+		if on, err = d.isOnMachine(ctx, p.Parent); err != nil {
+			return false, err
+		}
+	}
+	d.onMachine[id] = on
+	return on, nil
+}
+
+// announceRests says, before the confirmation, what --release would take outside the subtree.
+func (d *drain) announceRests(ctx context.Context, claims []wire.Consumer) error {
+	if len(claims) == 0 || d.s.Format != session.Formats[0] {
+		return nil
+	}
+	below, err := d.subtree(ctx)
+	if err != nil {
+		return err
+	}
+	var losers []wire.Consumer
+	var providers []string
+	for _, part := range claims { // it lists only the allocations in the subtree
+		c, err := d.s.Consumer(ctx, part.UUID)
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			continue
+		} else if err != nil {
+			return err
+		}
+		rest, released, err := d.restOf(ctx, c, below)
+		if err != nil {
+			return err
+		}
+		if released {
+			c.Allocations = rest
+			losers, providers = append(losers, c), append(providers, lookup.ProvidersOf(c)...)
+		}
+	}
+	if len(losers) == 0 {
+		return nil
+	}
+	d.s.StopProgress()
+	stderr, names := d.s.Cmd.ErrOrStderr(), lookup.Names(ctx, d.s.Client, nil, providers...)
+	render.Linef(stderr, "These claims have no other machine, so --release also frees what they have elsewhere. To keep that, move them first:")
+	for _, c := range losers {
+		var parts []string
+		for _, a := range c.Allocations {
+			parts = append(parts, names.Name(a.Provider)+":"+render.Claimed(a.Resources, a.IDs))
+		}
+		render.Linef(stderr, "  %s", treeview.Printable(c.Label()+": "+strings.Join(parts, " ")))
+	}
+	return nil
+}
+
+// releaseSubtree releases a consumer's allocations in the provider's subtree, and its rest if restOf says so.
+// It returns the consumer's previous state, and whether any allocations remain. It retries if the
+// consumer changes concurrently.
+func (d *drain) releaseSubtree(ctx context.Context, uuid string) (before wire.Consumer, hasRest bool, _ error) {
+	for {
+		below, err := d.subtree(ctx)
+		if err != nil {
+			return before, false, err
+		}
+		c, err := d.s.Consumer(ctx, uuid)
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			return before, false, nil
+		} else if err != nil {
+			return before, false, err
+		}
+		keep, released, err := d.restOf(ctx, c, below)
+		if err != nil {
+			return before, false, err
+		}
+		if released {
+			keep = nil
+		}
+		_, err = d.s.Txn(ctx, wire.Txn{
+			Preconditions: []wire.Precondition{{ConsumerGeneration: &wire.ConsumerGeneration{Consumer: uuid, Generation: c.Generation}}},
+			Ops:           []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: uuid, Allocations: keep}}}}},
+		})
+		if client.CodeOf(err) != wire.CodeConflict {
+			return c, len(keep) > 0, err
+		}
+	}
+}
