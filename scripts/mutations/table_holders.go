@@ -21,8 +21,8 @@ func holderMutations() []mutation {
 			bug:  "Exclusive: a holder that has lost its claim releases that of the next holder of its UUID",
 			edits: []edit{{
 				file: "client/hold_holder.go",
-				old:  "if consumer, holder := h.identity(); holder != 0 {",
-				new:  "if consumer, holder := h.identity(); holder == 1 {",
+				old:  "return requireHolder(txn, consumer, holder)",
+				new:  "return requireHolder(txn, consumer, min(holder, 0))",
 			}},
 			whyNoFaults: noHolders,
 			test:        lab,
