@@ -129,7 +129,7 @@ func (m *amender) growInPlace(s *tree.State, r *Request) {
 	if !r.hasOnlyAmounts(s) {
 		return
 	}
-	g := &r.Groups[0]
+	g, kept := &r.Groups[0], m.kept()
 	g.Resources = slices.DeleteFunc(slices.Clone(g.Resources), func(res Resource) bool {
 		if res.Class == gpu.Class { // which GPUs go together is for the search to decide
 			return false
@@ -147,7 +147,7 @@ func (m *amender) growInPlace(s *tree.State, r *Request) {
 			} else if slices.ContainsFunc(suppliers, func(o *holding) bool { return o.provider.Number() == p.Number() }) {
 				continue
 			}
-			if present && room.Fits(total) && !s.Service().Out(p) && named.areFreeIn(p, nil) {
+			if present && room.Fits(total) && !s.Service().Out(p) && named.areFreeIn(p, kept) {
 				m.grow("find", p, res.Class, res.Amount, named.ids)
 				return true
 			}
@@ -159,15 +159,19 @@ func (m *amender) growInPlace(s *tree.State, r *Request) {
 	}
 }
 
+// kept returns what the claim has so far, without the source of a move.
+func (m *amender) kept() *keptClaim {
+	return &keptClaim{consumer: m.old.UUID(), allocations: allocationsOf(m.where((*holding).stays))}
+}
+
 // search adds the first candidate of r in s that can use what the claim keeps.
 func (m *amender) search(s *tree.State, r Request) error {
-	kept := m.where((*holding).stays)
-	r.beside = &keptClaim{consumer: m.old.UUID(), allocations: allocationsOf(kept)}
+	r.beside = m.kept()
 	field := "find"
 	if m.from.Exists() {
 		r.beside.leaving, field = m.from.UUID(), "move"
 	}
-	places := m.places(&r, kept)
+	places := m.places(&r)
 	if places == nil {
 		return &NoRoom{State: s, Request: r}
 	}
@@ -198,9 +202,9 @@ func (m *amender) search(s *tree.State, r Request) error {
 
 // places returns the values of r.Below to try: from the smallest subtree around what is kept, outwards. It returns nil
 // if r.Below is outside the subtree in which a move must stay.
-func (m *amender) places(r *Request, kept []*holding) []tree.UUID {
+func (m *amender) places(r *Request) []tree.UUID {
 	var own []tree.Provider
-	for _, h := range kept {
+	for _, h := range m.where((*holding).stays) {
 		if p, _ := m.state.ByNumber(h.provider.Number()); !p.HasTrait(sharingTrait) {
 			own = append(own, p)
 		}

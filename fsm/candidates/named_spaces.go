@@ -74,7 +74,7 @@ func (r *Request) usableSpaces(s *tree.State, n namedAmount) (usable []string, e
 		}
 		for _, pool := range own.pools {
 			own.accept(func(p tree.Provider) bool { return p == pool })
-			if len(usable) < 2 && isUndecided(pool) && checker.mayEverFit(top) {
+			if len(usable) < 2 && isUndecided(pool) && checker.work.step() && checker.mayEverFit(top) {
 				usable = append(usable, n.spaceOf(pool))
 			}
 		}
