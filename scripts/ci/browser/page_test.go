@@ -191,7 +191,7 @@ func (b tab) keyboard() {
 	b.sees("host-4-gpu-0")
 	b.becomes(`document.activeElement.id`, "view")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#go-name`), "nobody\r"))
-	b.becomes(`document.getElementById('go-name').validationMessage`, "There is no provider or consumer named nobody.")
+	b.becomes(`document.getElementById('go-name').validationMessage`, "There is no provider, consumer or id nobody.")
 	b.do(chromedp.Evaluate[chromedp.Void](`document.getElementById('go-name').value = ''`), chromedp.SendKeys(chromedp.CSS(`#go-name`), "train-7\r"))
 	b.sees("TRAINING of user ann")
 }

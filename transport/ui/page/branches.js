@@ -10,7 +10,7 @@ import { ask, ignore } from './api.js';
 export const smallTree = 60;
 // From this depth on, one long list is faster than a request for each level.
 export const deep = 8, maxListed = 5000;
-export const maxHolders = 200;
+const maxHolders = 200;
 
 // readChildren sets branch.children, in order of creation, and returns the log index of its first read.
 // With brief, it leaves out the holders of a small subtree, which saves a request and most of the bytes.
@@ -57,7 +57,7 @@ async function readSubtree(top, signal) {
 }
 
 // readConsumers returns nothing if the user may not see claims.
-export const readConsumers = (path, below, signal) => ask(path, { query: { below, limit: maxHolders }, signal }).catch(ignore(403));
+export const readConsumers = (path, below, signal, limit = maxHolders) => ask(path, { query: { below, limit }, signal }).catch(ignore(403));
 
 export function sumUsage(parts) {
   const usage = {};

@@ -24,7 +24,7 @@ export class Outline {
   #rows = new Map(); // by key, from top to bottom
   usage = {}; // the sums over all rows
   #focused = '';
-  #filter; // { text, ancestors, open }, while only matching providers and their ancestors are shown
+  #filter; // { text, pools, ancestors, open }, while only matching providers and their ancestors are shown
 
   // addressOf returns the address that chooses a provider. refresh must cause a call of load. open maps names to
   // whether their rows are open, and limits to how many children they show.
@@ -57,9 +57,10 @@ export class Outline {
   }
 
   // filterFor opens the ancestors of the matches. What the user opens or closes lasts until the text changes.
-  #filterFor({ text, ancestors }) {
+  #filterFor({ text, listings, ancestors }) {
     const byUser = text === this.#filter?.text ? [...this.#filter.open].filter(([, state]) => state !== auto) : [];
-    return { text, ancestors, open: new Map([...[...ancestors].map((name) => [name, auto]), ...byUser]) };
+    const pools = new Set(listings.map(({ pool }) => pool.name));
+    return { text, pools, ancestors, open: new Map([...[...ancestors].map((name) => [name, auto]), ...byUser]) };
   }
 
   // fill opens the rows nearest to the roots. It stops for good when the user closes a row, which is to make room.
@@ -96,7 +97,7 @@ export class Outline {
   #childrenOf(parent) {
     const children = parent.children || [], filter = this.#filter;
     if (!filter || (parent !== this.top && !filter.ancestors.has(parent.name))) return children;
-    return children.filter(({ name }) => filter.ancestors.has(name) || name.toLowerCase().includes(filter.text));
+    return children.filter(({ name }) => filter.ancestors.has(name) || filter.pools.has(name) || name.toLowerCase().includes(filter.text));
   }
 
   // An overview has no UUIDs, so a new name in the position of a vanished one counts as a rename.

@@ -1,7 +1,8 @@
 // The view Trees: an outline of the store, beside the chosen provider.
 
-import { h, address, link, number, plural, sum, update } from './dom.js';
+import { h, address, link, number, plural, providerLink, sum, update } from './dom.js';
 import { ask, ignore } from './api.js';
+import { lookUpID } from './ids.js';
 import { Outline, usageBar } from './outline.js';
 import { ancestors, describe, emptyStore } from './provider.js';
 import { Refresher } from './refresh.js';
@@ -64,10 +65,11 @@ export async function draw(place, parameters, signal, onAddress) {
     order.hidden = filter.hidden;
     update(head, filter.hidden ? emptyStore() : heading(outline.top));
     update(order, orderMenu(outline, to));
-    update(totals, outline.classes.slice(0, maxTotals).map((cls) => usageBar(cls, outline.usage[cls])));
+    update(totals, totalClasses(outline).map((cls) => usageBar(cls, outline.usage[cls])));
     outline.draw();
     update(note, matches?.incomplete && 'More providers may match. Type more of the name.',
-      matches && !outline.element.firstChild && `No provider's name contains "${matches.text}".`);
+      matches?.listings.map(describeListing),
+      matches && !outline.element.firstChild && `No provider's name or ids match "${matches.text}".`);
     if (found) showPanel(found.facts, found.claims, link('capacity', { at: found.name }, 'Show in Capacity'));
     else showPanel(h('p', {}, `There is no provider named ${outline.chosen}.`), link('changes', { target: outline.chosen }, 'History'));
     if (found && !shown && savedPosition() === undefined) outline.reveal(found.name);
@@ -90,7 +92,7 @@ function intervalFor(autoOpened) {
 
 // filterField returns the field that narrows the outline. It gets whatever is typed outside other fields.
 function filterField(outline, signal, onChange) {
-  const field = h('input', { id: 'filter', type: 'search', placeholder: 'Type to filter', 'aria-label': 'Filter providers by name', autocomplete: 'off' });
+  const field = h('input', { id: 'filter', type: 'search', placeholder: 'Type to filter', 'aria-label': 'Filter providers by name or address', autocomplete: 'off' });
   let timer;
   field.oninput = () => {
     clearTimeout(timer);
@@ -111,16 +113,35 @@ function filterField(outline, signal, onChange) {
   return field;
 }
 
-// findMatches returns the ancestors of the providers whose names contain a text, or nothing if the text is empty.
+/**
+ * totalClasses returns the fullest classes, in the outline's order so that their bars do not swap places.
+ * @param {Outline} outline
+ * @returns {string[]}
+ */
+function totalClasses({ classes, usage }) {
+  const share = (cls) => usage[cls].used / usage[cls].capacity;
+  const fullest = classes.toSorted((a, b) => share(b) - share(a)).slice(0, maxTotals);
+  return classes.filter((cls) => fullest.includes(cls));
+}
+
+/** @param {import('./ids.js').Listing} listing */
+const describeListing = ({ id, pool, holder, free }) => [
+  `${id} of `, providerLink(pool.name),
+  holder ? [' is held by ', link('projects', { consumer: holder.uuid }, holder.label)] : free ? ' is free' : ' is listed', '. ',
+];
+
+// findMatches finds the providers whose names contain a text, and the pools that list it as an id. It returns their
+// ancestors and those listings, or nothing if the text is empty.
 async function findMatches(text, signal) {
   if (!text) return undefined;
-  const { providers, next } = await ask('providers', { query: { like: text, limit: maxMatches }, signal });
+  const [{ providers: named, next }, listings] = await Promise.all([ask('providers', { query: { like: text, limit: maxMatches }, signal }), lookUpID(text, signal)]);
+  const providers = [...listings.map(({ pool }) => pool), ...named];
   const listed = new Map(providers.map((p) => [p.uuid, p])), names = new Set();
   for (const p of providers) {
-    if (names.size >= maxAncestors) return { text, ancestors: names, incomplete: true };
+    if (names.size >= maxAncestors) return { text, listings, ancestors: names, incomplete: true };
     for (const name of await ancestors(p, signal, listed).catch(ignore(404, []))) names.add(name);
   }
-  return { text, ancestors: names, incomplete: Boolean(next) };
+  return { text, listings, ancestors: names, incomplete: Boolean(next) };
 }
 
 function heading({ children, omitted }) {
