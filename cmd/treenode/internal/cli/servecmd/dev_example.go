@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"embed"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -17,13 +16,26 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Each example is NAME.yaml for "treenode apply" and NAME-claims.yaml for "treenode txn".
-//
 //go:embed examples/*.yaml
 var exampleFiles embed.FS
 
+// exampleFarms lists the farm files of each example. All examples have the claims of exampleClaims.
+var exampleFarms = map[string][]string{
+	"gpu-farm":   {"gpu-farm.yaml"},
+	"datacenter": {"gpu-farm.yaml", "datacenter.yaml"},
+}
+
+const exampleClaims = "gpu-farm-claims.yaml"
+
 // Examples maps the values of "treenode dev --example" to commands to try.
 var Examples = map[string][]string{
+	"datacenter": {
+		"treenode claim new --find VCPU=4,IPV4_ADDRESS=1,CUSTOM_LICENCE=1 --name web",
+		"treenode claim move web --below rack-2    # it keeps its address and its licence",
+		"treenode claim add web IPV4_ADDRESS=1",
+		"treenode history 10.1.0.2                 # who has had this address",
+		"treenode status",
+	},
 	"gpu-farm": {
 		"treenode status                           # who has which GPU",
 		"treenode find --gpus 2 --model h100       # two that are free, in one machine",
@@ -61,8 +73,15 @@ var exampleAggregates = map[string]string{"farm": "0a9d2d9c-5b0e-4f6e-9d5e-7f1b3
 // example is never partly loaded.
 func exampleTxn(name string) (wire.Txn, error) {
 	var farm wire.Populate
+	for _, file := range exampleFarms[name] {
+		var part wire.Populate
+		if err := readExample(file, &part); err != nil {
+			return wire.Txn{}, err
+		}
+		farm.Providers = append(farm.Providers, part.Providers...)
+	}
 	var claims wire.Txn
-	if err := errors.Join(readExample(name+".yaml", &farm), readExample(name+"-claims.yaml", &claims)); err != nil {
+	if err := readExample(exampleClaims, &claims); err != nil {
 		return wire.Txn{}, err
 	}
 	var ops []wire.Op
