@@ -43,6 +43,7 @@ func TestAddressPlan(t *testing.T) {
 	b.do(chromedp.KeyEvent("10.1.0.20"))
 	b.sees("10.1.0.20 of net-4 is held by vm-2")
 	b.becomes(outline, "site -net-4")
+	b.sees("held by vm-1, vm-2, vm-0")
 	b.screenshot("address-filter")
 	b.do(chromedp.KeyEvent("1"))
 	b.sees("10.1.0.201 of net-4 is free")

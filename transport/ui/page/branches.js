@@ -5,6 +5,7 @@
 
 import { sum } from './dom.js';
 import { ask, ignore } from './api.js';
+import { sortByID } from './ids.js';
 
 // A subtree of this size is read in one request, with its holders.
 export const smallTree = 60;
@@ -33,7 +34,7 @@ async function readSubtree(top, signal) {
   const { providers, index } = await ask('providers', { query: { below: top.name, limit: maxListed }, signal });
   const claimed = providers.some((p) => Object.values(p.inventories).some((i) => i.used));
   const held = claimed && await readConsumers('consumers', top.name, signal);
-  const claims = (held?.consumers || []).flatMap((c) => c.allocations.map((a) => ({ ...c, consumer: c.uuid, provider: a.provider, resources: a.resources })));
+  const claims = (held?.consumers || []).flatMap((c) => c.allocations.map((a) => ({ ...c, consumer: c.uuid, provider: a.provider, resources: a.resources, allocations: [a] })));
   // A partial list would give wrong counts of holders.
   const complete = held && !held.next;
   const holders = Map.groupBy(complete ? claims : [], (c) => c.provider);
@@ -46,7 +47,7 @@ async function readSubtree(top, signal) {
   const childrenOf = (uuid) => (byParent.get(uuid) || []).map((p) => {
     const children = childrenOf(p.uuid);
     return {
-      name: p.name, generation: p.generation, holders: holders.get(p.uuid), children,
+      name: p.name, generation: p.generation, holders: holders.has(p.uuid) ? sortByID(holders.get(p.uuid), [p]) : undefined, children,
       size: 1 + sum(children.map((c) => c.size)),
       out: (p.out_of_service ? 1 : 0) + sum(children.map((c) => c.out)),
       usage: sumUsage([usageOf(p), ...children.map((c) => c.usage)]),

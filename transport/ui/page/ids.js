@@ -48,13 +48,14 @@ function sortKey(id) {
 }
 
 /**
- * sortByID orders consumers by their lowest id of a class. Those without one come last, in their given order.
+ * sortByID orders consumers by their lowest id of the providers' first numbered class. Those without one come last, in their given order.
  * @template {{ allocations: { ids?: Record<string, string[]> }[] }} Consumer
  * @param {Consumer[]} consumers
- * @param {string} cls
+ * @param {{ inventories: Record<string, { ids?: string }> }[]} providers
  * @returns {Consumer[]}
  */
-export function sortByID(consumers, cls) {
+export function sortByID(consumers, providers) {
+  const [cls] = providers.flatMap(({ inventories }) => Object.keys(inventories).filter((name) => inventories[name].ids));
   const last = '~';
   const keyed = consumers.map((consumer) => ({ consumer, key: consumer.allocations.flatMap((a) => a.ids?.[cls] || []).map(sortKey).sort()[0] ?? last }));
   return keyed.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key)).map(({ consumer }) => consumer);
