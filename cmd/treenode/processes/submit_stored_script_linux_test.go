@@ -61,3 +61,14 @@ func TestSourcedFileFindsTheDirectoryOfAStoredScript(t *testing.T) {
 		t.Errorf("got %q, want the stored script to be removed, and the original file to stay", got)
 	}
 }
+
+// Tools such as "scp -r" and "zip -r" follow links. A path that a sourced file has computed must also outlast the job.
+func TestStoredScriptLeavesNoLinkOutOfTheTemporaryDirectory(t *testing.T) {
+	t.Parallel()
+	l := newSubmitLab(t, 1)
+	l.must(t, "work", `mkdir -p disk/scratch small; ln -s disk/scratch scratch
+		echo 'cd "$(dirname "${BASH_SOURCE[1]}")" && ln -s "$PWD" ../latest && cd ..' >common.sh
+		printf '%s\n' '. ./common.sh' 'find "$TMPDIR/" -type l -exec realpath {} + | grep -vc /disk/scratch/ >>ran || true' >small/job.sh
+		TMPDIR=$PWD/scratch treenode submit --gpus 1 --name s -- bash small/job.sh; treenode wait s; ls latest/ >>ran`)
+	l.expectRan(t, "0", "job.sh")
+}

@@ -21,12 +21,15 @@ import (
 const removeScriptTimeout = 2 * time.Second
 
 // Bash cannot be told the name of its script, which a sourced file finds in ${BASH_SOURCE[1]}. So it opens the stored text as
-// rootLink/PATH, while that link leads to mirrorDir, and its first command makes the link lead to "/". From then on, the name leads
-// to the original file and its neighbours, unless PATH has ".." after a symbolic link.
+// PRIVATE/levelLink/../../PATH, with as many ".." as lead from mirrorDir to "/". At first the link leads that many levels below
+// mirrorDir, where PATH is the stored text. The script's first command makes the link lead to mirrorDir itself. From then on, the
+// name leads to the original file and its neighbours, unless PATH has ".." after a symbolic link.
+//
+// The link never leaves the private directory, because a job may copy or clean its TMPDIR with a tool that follows links.
 const (
 	mirrorDir  = ".text"
-	rootLink   = ".treenode-root"
-	switchLink = `command -p ln -sfn / "${0%%/` + rootLink + `/*}/` + rootLink + `" || exit; `
+	levelLink  = ".treenode-link"
+	switchLink = `command -p ln -sfn ` + mirrorDir + ` "${0%%/` + levelLink + `/*}/` + levelLink + `" || exit; `
 )
 
 // scriptFile is the copy of a script that a job runs.
@@ -76,21 +79,33 @@ func writeShellScript(o *dispatch.Start, env []string) (f scriptFile, args []str
 		launch, unchanged = launch.ForChangedFile(o.ShellScript)
 	}
 	if launch.ShowsFile {
-		if err = f.writePrivate(filepath.Join(mirrorDir, string(o.Shell.Path)), append([]byte(switchLink), launch.Text...), env); err != nil {
-			return f, nil, err
-		}
-		link := filepath.Join(f.privateDir, rootLink)
-		if err = os.Symlink(mirrorDir, link); err != nil {
-			f.remove()
-			return f, nil, fmt.Errorf("cannot store the job's script: %w", err)
-		}
-		return f, launch.Args(filepath.Join(link, string(o.Shell.Path))), nil
+		path, err := f.writeLinked(string(o.Shell.Path), launch.Text, env)
+		return f, launch.Args(path), err
 	}
 	err = f.writePrivate(filepath.Base(name), launch.Text, env)
 	if err == nil && unchanged != nil {
 		err = f.writeUnchanged(unchanged)
 	}
 	return f, launch.Args(f.path), err
+}
+
+// writeLinked stores the text of a bash script. It returns a path that leads to the original file once the script runs.
+func (f *scriptFile) writeLinked(original string, text []byte, env []string) (string, error) {
+	if err := f.writePrivate(filepath.Join(mirrorDir, original), append([]byte(switchLink), text...), env); err != nil {
+		return "", err
+	}
+	dir, absErr := filepath.Abs(f.privateDir)
+	dir, err := filepath.EvalSymlinks(dir) // ".." follows the real directories
+	levels := strings.Count(dir, "/") + 1
+	below, link := mirrorDir+strings.Repeat("/"+levelLink, levels), filepath.Join(dir, levelLink)
+	if err = cmp.Or(absErr, err); err == nil {
+		err = cmp.Or(os.MkdirAll(filepath.Join(dir, below), 0o700), os.Symlink(below, link))
+	}
+	if err != nil {
+		f.remove()
+		return "", fmt.Errorf("cannot store the job's script: %w", err)
+	}
+	return link + strings.Repeat("/..", levels) + filepath.Clean(original), nil
 }
 
 // writeUnchanged stores the text that a script gets if it reads its own file.
@@ -152,7 +167,7 @@ func (f scriptFile) remove() (warning string) {
 		if f.privateDir == "" {
 			return
 		}
-		_ = os.Remove(filepath.Join(f.privateDir, rootLink)) // only some scripts have these two
+		_ = os.Remove(filepath.Join(f.privateDir, levelLink)) // only some scripts have these two
 		_ = os.RemoveAll(filepath.Join(f.privateDir, mirrorDir))
 		if errors.Is(os.Remove(f.privateDir), os.ErrExist) {
 			result <- "warning: the job has written files beside its script. They are in " + f.privateDir + " on this machine, which the system may clean up"
