@@ -25,7 +25,7 @@ var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
 
 var dockerWarning = []string{
 	`warning: the container starts outside this job. It is not limited to the claimed GPUs, and can outlive the claim. ` +
-		`Make "docker run" itself the command of a job with --gpus, ` +
+		`Make "docker run" itself the job's command, ` +
 		`or give it --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER" in a script, or put "treenode run" inside the container:`,
 	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
 		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
