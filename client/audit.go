@@ -55,8 +55,9 @@ func (c *Client) AuditPage(ctx context.Context, filter AuditFilter, limit int, a
 // History iterates over the changes to a provider or consumer (by name or UUID), or to
 // the consumers of a project (by ID), newest first. A non-zero since limits how far
 // back it goes. Objects that were renamed or removed are also found by their former
-// names. Like Audit, it reads the audit log of one node. Iteration stops after the
-// first error.
+// names. For an address, or a number written as "id:100", it yields the changes in
+// which claims have gained or lost that id. Like Audit, it reads the audit log of one
+// node. Iteration stops after the first error.
 func (c *Client) History(ctx context.Context, of string, since time.Time) iter.Seq2[AuditRecord, error] {
 	return pages(func(after string) ([]wire.AuditRecord, string, error) {
 		page, err := c.HistoryPage(ctx, of, since, 0, after)

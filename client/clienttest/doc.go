@@ -33,7 +33,7 @@
 //
 // # Known limits
 //
-//   - There is no log and no disk: a Store starts empty and ends with the test.
+//   - There is no log and no disk: a Store starts empty and ends with the test. It has no History.
 //     Requests that change members or join tokens succeed but have no effect.
 //   - Tokens are not verified: a token is a user name, and admin may do everything.
 //     Without a token, /v1 treats the caller as admin; the Placement API requires one.

@@ -28,7 +28,7 @@ type History struct {
 
 // HistoryOf identifies the subject of a History.
 type HistoryOf struct {
-	Kind string `json:"kind"`           // provider, consumer, project or job
+	Kind string `json:"kind"`           // provider, consumer, project, job or id
 	UUID string `json:"uuid,omitempty"` // of a provider, a consumer or a job's claim
 	Name string `json:"name,omitempty"`
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// history returns the history of a provider, consumer or project from this node's own audit log.
+// history returns the history of a provider, consumer, project, job or id from this node's own audit log.
 func (a *Log) history(c *rest.Call) (rest.Response, error) {
 	limit, since, err := a.auditParams(c)
 	if err != nil {
@@ -24,7 +24,7 @@ func (a *Log) history(c *rest.Call) (rest.Response, error) {
 		if kind != "" {
 			return rest.Response{}, apierr.New(wire.CodeInvalid, "of", "%q has no name after the colon", apierr.Excerpt(subject))
 		}
-		return rest.Response{}, apierr.New(wire.CodeInvalid, "of", "specify the provider, consumer or project whose history you want")
+		return rest.Response{}, apierr.New(wire.CodeInvalid, "of", "specify the provider, consumer, project or id whose history you want")
 	}
 	ownOnly := c.Action == policy.ReadOwnHistory
 	var view *fsm.View
