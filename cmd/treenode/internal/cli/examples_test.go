@@ -24,6 +24,9 @@ func TestQuestionExamples(t *testing.T) {
 			if words[0] == "claim" && !strings.HasPrefix(words[2], "--") || strings.Contains(line, "--request") {
 				continue // depends on this host's hardware or history
 			}
+			if strings.Contains(line, "=@") {
+				continue // the farm has no pool; see TestCommandsNameAndFindIDs
+			}
 			succeed(t, n, words...)
 			tried++
 		}

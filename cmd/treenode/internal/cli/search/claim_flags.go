@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/quantity"
 )
 
 // Add adds the flags to a command.
@@ -61,7 +62,7 @@ func splitAmounts(text string) []string {
 	if text == "" {
 		return nil
 	}
-	return strings.Split(text, ",")
+	return quantity.Split(text)
 }
 
 func classOf(amount string) string {

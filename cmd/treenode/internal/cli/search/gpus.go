@@ -72,8 +72,8 @@ func (g *GPUFlags) Words() []string {
 }
 
 // addTo adds the GPU flags to q. If q requests no PGPU, its first group must be the unnamed one, and
-// --model or --gpu-memory implies --gpus 1.
-func (g *GPUFlags) addTo(q *wire.Question) (err error) {
+// --model or --gpu-memory implies --gpus 1, unless the number is known otherwise.
+func (g *GPUFlags) addTo(q *wire.Question, knowsNumber bool) (err error) {
 	if !g.AsksForGPUs() {
 		return nil
 	}
@@ -91,6 +91,9 @@ func (g *GPUFlags) addTo(q *wire.Question) (err error) {
 		if g.GPUs != "" {
 			return cmdutil.Usagef("--gpus and %s both give the number of GPUs: use one of them", gpu.Class)
 		}
+		return nil
+	}
+	if knowsNumber && g.GPUs == "" {
 		return nil
 	}
 	q.GPUs.Count, err = quantity.Parse(gpu.Class, cmp.Or(g.GPUs, "1"), quantity.Down)
