@@ -91,6 +91,9 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		if o.Kind == check.Wait && o.Outcome == check.OK {
 			p.Served++
 		}
+		if o.Kind == check.Amend && o.Outcome == check.OK {
+			p.Amended++
+		}
 		if o.Code == string(client.CodeLimitExceeded) {
 			p.Limited++
 		}

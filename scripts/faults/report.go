@@ -37,6 +37,8 @@ type report struct {
 	// provider and were rejected for their project's limit.
 	Served  int `json:"served"`
 	Limited int `json:"limited"`
+	// Amended counts the acknowledged amendments.
+	Amended int `json:"amended"`
 	// Deletions counts what the nodes have logged.
 	Deletions deletions `json:"deletions"`
 	// Internal lists the internal errors that nodes returned.
@@ -175,6 +177,9 @@ func (p *report) text(to io.Writer) error {
 	fmt.Fprintf(out, "  %d operations checked in %v, %d with unknown outcome, %d not applied; per second: %.0f before, %.0f during, %.0f after\n",
 		p.History.Operations, seconds(p.History.Took), p.History.Unknown, p.NotApplied, p.RateBefore, p.RateDuring, p.RateAfter)
 	fmt.Fprintf(out, "  %d watchers received %d changes, and had to list again %d times\n", watchersPerRun, p.Reported, p.ListedAgain)
+	if p.Amended > 0 {
+		fmt.Fprintf(out, "  %d amendments were applied\n", p.Amended)
+	}
 	if p.Served+p.Limited > 0 {
 		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)
 	}

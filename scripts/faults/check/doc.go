@@ -17,6 +17,9 @@
 //     more useful than "not linearizable".
 //   - Each unit of a numbered inventory that a claim holds has an id of its own,
 //     and a claim keeps its ids. Which free id it gets is not checked.
+//   - An amendment changes the claim as it is at the amendment's revision, so one
+//     that applies twice, or undoes a concurrent change, has no order. Those that
+//     search are left to cluster/simulation, because the model does not choose.
 //   - A claim that waited in the queue is an ordinary write: one call makes at
 //     most one claim, within the pool's capacity and its project's limit. The
 //     order in which claimants are served is not checked.

@@ -77,7 +77,7 @@ func (c *checker) checkIDsKept(earlier, later *Op) {
 		kept := held.IDs
 		for _, w := range writes {
 			for _, claim := range w.Args.Claims {
-				if claim.Consumer == held.Consumer {
+				if claim.Consumer == held.Consumer && w.Kind != Amend { // the load's amendments drop no ids
 					kept = kept[:min(len(kept), claim.amountOf(held.Provider))]
 				}
 			}

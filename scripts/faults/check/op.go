@@ -17,6 +17,7 @@ const (
 	Move          Kind = "move"           // moves a host to another parent
 	SetInventory  Kind = "set-inventory"  // sets a host's inventory
 	Claim         Kind = "claim"          // replaces what consumers hold
+	Amend         Kind = "amend"          // adds one amount to a consumer, or drops it if it is negative
 	Wait          Kind = "wait"           // claims from the pool through the queue; may take several requests
 	Release       Kind = "release"        // releases consumers
 	Reshape       Kind = "reshape"        // changes inventories and claims together
@@ -58,7 +59,7 @@ type Amount struct {
 	Amount   int8 `json:"n"`
 }
 
-// ConsumerClaim sets a consumer's allocations, at most two.
+// ConsumerClaim sets a consumer's allocations. In an Amend, it changes one of them.
 type ConsumerClaim struct {
 	Consumer int8     `json:"c"`
 	Amounts  []Amount `json:"amounts,omitempty"`
@@ -92,10 +93,13 @@ type ProviderState struct {
 	Generation int32 `json:"gen,omitempty"`
 }
 
+// maxHeld is the number of providers that amendments can add to a claim: the hosts and PairRight.
+const maxHeld = PairRoot - FixedHost + 1
+
 // ConsumerState is one consumer. It exists while it holds something.
 type ConsumerState struct {
-	Held       [2]Amount `json:"held"` // ascending by provider, then zero
-	Generation int32     `json:"gen,omitempty"`
+	Held       [maxHeld]Amount `json:"held"` // ascending by provider, then zero
+	Generation int32           `json:"gen,omitempty"`
 }
 
 // Exists reports whether the consumer holds something.
@@ -139,8 +143,10 @@ type Op struct {
 }
 
 // Written reports whether the operation is a write that was committed. That includes rejections, which
-// are decided when the committed entry is applied.
-func (o *Op) Written() bool { return !o.Kind.Reads() && (o.Outcome == OK || o.Outcome == Rejected) }
+// are decided when the committed entry is applied. Only an amendment is rejected before the log.
+func (o *Op) Written() bool {
+	return !o.Kind.Reads() && (o.Outcome == OK || (o.Outcome == Rejected && o.Kind != Amend))
+}
 
 // String formats the operation on one line.
 func (o *Op) String() string {

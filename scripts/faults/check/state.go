@@ -1,7 +1,9 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -36,6 +38,7 @@ const (
 	codeConsumerNotFound  = "consumer_not_found"
 	codeConflict          = "conflict"
 	codeLimitExceeded     = "limit_exceeded"
+	codeInvalid           = "invalid" // only of an amendment
 )
 
 var expectedCodes = map[string]bool{
@@ -63,6 +66,8 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 		if rejection = next.claim(a.Claims, true); rejection == "" && next.limitedUsage() > ProjectLimit {
 			rejection = codeLimitExceeded
 		}
+	case Amend:
+		rejection = next.amend(a.Claims[0].Consumer, a.Claims[0].Amounts[0])
 	case Release:
 		rejection = next.release(a.Claims)
 	case Reshape:
@@ -269,9 +274,36 @@ func (s *State) claim(claims []ConsumerClaim, checkCapacity bool) string {
 
 // Sort puts the allocations in canonical order.
 func (c *ConsumerState) Sort() {
-	if c.Held[1].Amount != 0 && c.Held[1].Provider < c.Held[0].Provider {
-		c.Held[0], c.Held[1] = c.Held[1], c.Held[0]
+	held := c.Held[:]
+	if end := slices.Index(held, Amount{}); end >= 0 {
+		held = held[:end]
 	}
+	slices.SortFunc(held, func(a, b Amount) int { return cmp.Compare(a.Provider, b.Provider) })
+}
+
+// amend replaces a consumer's allocations with what it has in s, plus change.
+func (s *State) amend(consumer int8, change Amount) string {
+	switch {
+	case !s.Consumers[consumer].Exists():
+		return codeConsumerNotFound
+	case !s.exists(change.Provider):
+		return codeProviderNotFound
+	}
+	var all []Amount
+	for _, held := range s.Consumers[consumer].Held {
+		if held.Provider == change.Provider {
+			change.Amount += held.Amount
+		} else if held.Amount != 0 {
+			all = append(all, held)
+		}
+	}
+	if change.Amount > 0 {
+		all = append(all, change)
+	}
+	if change.Amount < 0 || all == nil {
+		return codeInvalid
+	}
+	return s.claim([]ConsumerClaim{{Consumer: consumer, Amounts: all}}, true)
 }
 
 func (s *State) release(claims []ConsumerClaim) string {

@@ -15,7 +15,7 @@ type chooser struct {
 	nextPairTotal, pairStep int32
 	// leftGeneration is the last generation of PairLeft seen.
 	leftGeneration int32
-	// numbered is set if the nodes support ids.
+	// numbered is set if the nodes support ids and amendments.
 	numbered bool
 }
 
@@ -97,8 +97,26 @@ func (c *chooser) read() *check.Op {
 	return o
 }
 
+const (
+	// amendPercent is the percentage of writes that are amendments.
+	amendPercent = 20
+	// amendedConsumers is how many consumers get amendments. They are few, so that changes of one claim overlap.
+	amendedConsumers = 3
+)
+
+// amendment returns a random amendment. It drops only from PairRight, because a drop includes the provider's subtree,
+// and that of a host can change between the leader's choice and its commit.
+func (c *chooser) amendment() *check.Op {
+	change := []check.Amount{{Provider: c.host(), Amount: 1}, {Provider: check.PairRight, Amount: 1}, {Provider: check.PairRight, Amount: -1}}[c.r.IntN(3)]
+	claim := check.ConsumerClaim{Consumer: c.consumer() % amendedConsumers, Amounts: []check.Amount{change}}
+	return &check.Op{Kind: check.Amend, Args: check.Args{Claims: []check.ConsumerClaim{claim}}}
+}
+
 // write returns a random write.
 func (c *chooser) write() *check.Op {
+	if c.numbered && c.r.IntN(100) < amendPercent {
+		return c.amendment()
+	}
 	o := &check.Op{}
 	switch n := c.r.IntN(100); {
 	case n < 30:

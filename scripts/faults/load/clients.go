@@ -37,7 +37,7 @@ type Config struct {
 	Bulk bool
 	// Claimants adds the clients that wait in the queue. Prepare must have set their limit.
 	Claimants bool
-	// Numbered gives hosts ids when they are created again. It must be as in the state that Prepare returned.
+	// Numbered gives hosts ids when they are created again, and adds amendments. It must be as in the state that Prepare returned.
 	Numbered bool
 	// Since is the index at which the history begins, and the minimum index of all session reads.
 	Since    uint64

@@ -27,7 +27,7 @@ type completedWrite struct {
 
 // remember keeps a completed write for replay.
 func (w *worker) remember(o *check.Op, id string) {
-	if o.Outcome != check.OK && o.Outcome != check.Rejected {
+	if !o.Written() { // the store remembers only what is in its log
 		return
 	}
 	if len(w.completed) == maxCompleted {

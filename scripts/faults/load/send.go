@@ -53,6 +53,13 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 		return c.SetInventories(ctx, provider, inventory(a.Total))
 	case check.Claim:
 		return c.Claim(ctx, claims(a.Claims)...)
+	case check.Amend:
+		claim := claims(a.Claims)[0]
+		if change := claim.Allocations[0]; change.Resources[check.Class] < 0 {
+			drop := wire.Drop{Provider: change.Provider, ResourceClass: check.Class, Amount: -change.Resources[check.Class]}
+			return c.Amend(ctx, wire.Amendment{Consumer: claim.UUID, Drop: []wire.Drop{drop}})
+		}
+		return c.Amend(ctx, wire.Amendment{Consumer: claim.UUID, Add: claim.Allocations})
 	case check.Wait:
 		return waitInQueue(ctx, c, a.Claims[0])
 	case check.Release:
