@@ -12,10 +12,14 @@ import (
 
 // This file finds the claims for one class of a provider. A pool with several classes, such as a subnet with addresses
 // and VLANs, has an index for that. Other providers have none, so that their claims cost no more: either all their
-// claims are for one class, or they are computers and have few. The index changes no result, and is not stored.
+// claims are for one class, or they have few. The index changes no result, and is not stored.
 
-// maxUnindexedCapacity is the capacity up to which an inventory has too few claims to need the index.
-const maxUnindexedCapacity = 64
+// maxUnindexedTotal is the total up to which an inventory has too few claims to need the index. The ratio and the
+// reserved amount do not count, because the scheduler changes them in each round.
+const maxUnindexedTotal = 64
+
+// The numbers of the classes that every computer has; see firstCustom.
+const vcpuClass, memoryClass, diskClass, pcpuClass = 0, 1, 2, 14
 
 type classClaimKey struct {
 	inventory pair // provider, class
@@ -35,12 +39,20 @@ func searchClassClaim[V any](items []persistent.Item[classClaimKey, V], key clas
 var noClassClaims = persistent.NewLedger(searchClassClaim[struct{}], searchClassClaim)
 
 // isIndexedByClass reports whether tables.classClaims has the provider's allocations. That is so for a provider with
-// several classes, of which one is large, if it has ids or at most one standard class.
+// several classes, of which one is large. A computer's CPUs, memory and disk do not count, because few claims share them.
 func (p *provider) isIndexedByClass() bool {
-	if len(p.inventories) < 2 || (p.inventories[1].class < firstCustom && len(p.numberings) == 0) {
+	all := p.inventories
+	if len(all) < 2 {
 		return false
 	}
-	return slices.ContainsFunc(p.inventories, func(i inventory) bool { return i.total > maxUnindexedCapacity })
+	isComputer := containsClass(all, memoryClass) && (containsClass(all, vcpuClass) || containsClass(all, pcpuClass))
+	for i := range all {
+		ofComputer := isComputer && (all[i].class <= diskClass || all[i].class == pcpuClass)
+		if all[i].total > maxUnindexedTotal && !ofComputer {
+			return true
+		}
+	}
+	return false
 }
 
 // writeClassClaims updates the index for a plan.

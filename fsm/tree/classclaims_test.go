@@ -9,7 +9,7 @@ import (
 	"github.com/treenode/treenode/internal/testing/testseed"
 )
 
-var poolClasses = []string{"DISK_GB", "IPV4_ADDRESS", "CUSTOM_VLAN"}
+var poolClasses = []string{"VCPU", "MEMORY_MB", "CUSTOM_VLAN"}
 
 // randomPoolOp changes the claims or the inventories of two providers, so that they gain and lose their index.
 func randomPoolOp(r *rand.Rand) Op {
@@ -95,9 +95,22 @@ func TestScansForAClassSkipTheOtherClasses(t *testing.T) {
 	equal(t, "consumers", listed, []UUID{testUUID(500), testUUID(501)})
 }
 
-func TestComputersHaveNoIndexByClass(t *testing.T) {
-	s := mustApply(t, New(), CreateResourceClass{"CUSTOM_SLOT"}, create(1, "host", ""),
-		setInventories("host", inv("VCPU", 128), inv("MEMORY_MB", 4096), inv("DISK_GB", 1000), inv("CUSTOM_SLOT", 100)),
-		claimOp(100, alloc("host", "VCPU", 1), alloc("host", "CUSTOM_SLOT", 1)))
-	equal(t, "indexed claims", s.classClaims.Len(), 0)
+func TestOnlyProvidersWithALargePoolAreIndexedByClass(t *testing.T) {
+	const egress, ingress = "NET_BW_EGR_KILOBIT_PER_SEC", "NET_BW_IGR_KILOBIT_PER_SEC"
+	for name, c := range map[string]struct {
+		inventories []InventoryOf
+		want        bool
+	}{
+		"one class":            {[]InventoryOf{inv("IPV4_ADDRESS", 4000)}, false},
+		"small classes":        {[]InventoryOf{inv("IPV4_ADDRESS", 64), inv("CUSTOM_PORT", 64)}, false},
+		"a computer":           {[]InventoryOf{inv("VCPU", 128), inv("MEMORY_MB", 4096), inv("DISK_GB", 1000), inv("CUSTOM_PORT", 8)}, false},
+		"dedicated CPUs":       {[]InventoryOf{inv("PCPU", 128), inv("MEMORY_MB", 4096)}, false},
+		"a computer with pool": {[]InventoryOf{inv("VCPU", 128), inv("MEMORY_MB", 4096), inv("CUSTOM_PORT", 4000)}, true},
+		"addresses and disk":   {[]InventoryOf{inv("IPV4_ADDRESS", 8), inv("DISK_GB", 4000)}, true},
+		"bandwidth":            {[]InventoryOf{inv(egress, 4000), inv(ingress, 4000)}, true},
+	} {
+		s := mustApply(t, New(), CreateResourceClass{"CUSTOM_PORT"}, create(1, "p", ""), setInventories("p", c.inventories...),
+			claimOp(100, alloc("p", c.inventories[0].Class, 1)))
+		equal(t, name+": indexed", s.classClaims.Len() > 0, c.want)
+	}
 }
