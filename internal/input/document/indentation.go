@@ -13,8 +13,12 @@ import (
 // This file finds list entries that are indented too far. That is valid YAML: such a line continues the unquoted
 // text before it, so the entries 100 and 3000 become the range "100 - 3000".
 
-// entryMarkPattern matches the first word of a line that is meant as a list entry.
-var entryMarkPattern = lazyregexp.New(`^-($|[0-9])`)
+// entryMarkPattern matches the first word of a line that is meant as a list entry: a dash, alone or before a number
+// or an address. Before another word, a dash may begin a command's option.
+var entryMarkPattern = lazyregexp.New(`^[` + dashes + `]($|[0-9]|[[:xdigit:]]*:|[[:xdigit:]]{2}-)`)
+
+// dashes are the hyphen, and what word processors make of it. Each can separate the ends of a range.
+const dashes = "-\u2013\u2014"
 
 // joinedEntry returns the line of the first list entry that YAML has joined to a text below root, and that text's
 // node. It returns nil if there is none. root must have been parsed from text.
@@ -23,7 +27,7 @@ func joinedEntry(text []byte, root *yaml.Node) (line int, joinedTo *yaml.Node) {
 	var visit func(*yaml.Node)
 	visit = func(n *yaml.Node) {
 		isUnquoted := n.Kind == yaml.ScalarNode && n.Style&^yaml.TaggedStyle == 0
-		if isUnquoted && strings.Contains(n.Value, "-") && len(strings.Fields(n.Value)) > 1 {
+		if isUnquoted && strings.ContainsAny(n.Value, dashes) && len(strings.Fields(n.Value)) > 1 {
 			if last := len(suspects) - 1; last >= 0 && suspects[last].Line == n.Line { // only a line's last text can continue
 				suspects = suspects[:last]
 			}

@@ -9,19 +9,22 @@ import (
 
 func TestSlipInIndentationIsAnError(t *testing.T) {
 	for text, want := range map[string]string{
-		"ids:\n- 100\n - 3000\n":                          "f.yaml:3: ids[0]: this list entry would be joined to the value in line 2",
-		"ids:\r\n- 1\r\n- 100\r\n\r\n   - 3000\r\n":       "f.yaml:5: ids[1]: this list entry",
-		"ids:\n- 100\n -3000\n":                           "f.yaml:3: ids[0]: this list entry",
-		"ids:\n- 100\n -\n":                               "f.yaml:3: ids[0]: this list entry",
-		"ids:\n- 100\n \u00a0- 3000\n":                    "f.yaml:3: ids[0]: this list entry",
-		"ids: 100\n  - 3000\n":                            "f.yaml:2: ids: this list entry",
-		"ids: [1 - 2, 100\n  - 3000]\n":                   "f.yaml:2: ids[1]: this list entry",
-		"a: x - y\nb:\n- käse: &k !!str ci\n    - lab\n":  "f.yaml:4: b[0].käse: this list entry",
-		"a: &k # why\n  ci\n  - lab\n":                    "f.yaml:3: a: this list entry",
-		"- 1 - 5\n- a text that\n  goes on\n  - and on\n": "f.yaml:4: entry 2: this list entry",
-		"ids:\n- '100'\n - 3000\n":                        "f.yaml:3: ",
-		"ids:\n- 100 # the first\n - 3000\n":              "f.yaml:3: ",
-		"ids:\n  - 100\n - 3000\n":                        "f.yaml:3: ",
+		"ids:\n- 100\n - 3000\n":                           "f.yaml:3: ids[0]: this list entry would be joined to the value in line 2",
+		"ids:\r\n- 1\r\n- 100\r\n\r\n   - 3000\r\n":        "f.yaml:5: ids[1]: this list entry",
+		"ids:\n- 100\n -3000\n":                            "f.yaml:3: ids[0]: this list entry",
+		"ids:\n- fd00::1\n -fd00::9\n":                     "f.yaml:3: ids[0]: this list entry",
+		"ids:\n- fa-16-3e-00-00-01\n -fa-16-3e-00-00-09\n": "f.yaml:3: ids[0]: this list entry",
+		"ids:\n- 100\n \u2013 3000\n":                      "f.yaml:3: ids[0]: this list entry",
+		"ids:\n- 100\n -\n":                                "f.yaml:3: ids[0]: this list entry",
+		"ids:\n- 100\n \u00a0- 3000\n":                     "f.yaml:3: ids[0]: this list entry",
+		"ids: 100\n  - 3000\n":                             "f.yaml:2: ids: this list entry",
+		"ids: [1 - 2, 100\n  - 3000]\n":                    "f.yaml:2: ids[1]: this list entry",
+		"a: x - y\nb:\n- käse: &k !!str ci\n    - lab\n":   "f.yaml:4: b[0].käse: this list entry",
+		"a: &k # why\n  ci\n  - lab\n":                     "f.yaml:3: a: this list entry",
+		"- 1 - 5\n- a text that\n  goes on\n  - and on\n":  "f.yaml:4: entry 2: this list entry",
+		"ids:\n- '100'\n - 3000\n":                         "f.yaml:3: ",
+		"ids:\n- 100 # the first\n - 3000\n":               "f.yaml:3: ",
+		"ids:\n  - 100\n - 3000\n":                         "f.yaml:3: ",
 	} {
 		if _, err := document.Read("f.yaml", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error that begins with %q", text, err, want)
@@ -37,6 +40,7 @@ func TestDashesInTextsAreNoSlips(t *testing.T) {
 		"- [ä - ö, 1 - 2]\n- b\n",
 		"- ä: a-b c\n  d:\n  - e\n",
 		"- run it -\n  --with flags\n- b\n",
+		"- run it\n  -a with flags\n",
 		"- \"100\n  - 199\"\n",
 		"- |\n  a\n  - b\n",
 	} {
