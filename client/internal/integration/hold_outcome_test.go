@@ -107,3 +107,67 @@ func TestHoldFollowsItsIDIntoAnotherPool(t *testing.T) {
 		}
 	})
 }
+
+func TestMoveClaimsSplitsAPoolUnderAHold(t *testing.T) {
+	const class = "IPV4_ADDRESS"
+	pool := func(ids string) map[string]wire.Inventory { return map[string]wire.Inventory{class: {IDs: ids}} }
+	for _, test := range []struct {
+		name, rest, id string // the claim has 100 of 100-109, and moves to id of 100-104
+		want           client.Code
+	}{
+		{"its id moves", "105-109", "100", ""},
+		{"it gets another id", "105-109", "101", client.CodeInventoryInUse},
+		{"its id stays", "100-108", "100", client.CodeInventoryInUse},
+	} {
+		holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+			must(c.Populate(t.Context(), wire.PopulateProvider{Name: "old", Inventories: pool("100-109")}))(t)
+			find := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{class: 1}}}}}
+			h := holdUntilCleanup(t, c, find, client.HoldOptions{})
+			split := func(tree *client.Tree) error {
+				must(tree.NewChild("new", "old"))(t)
+				return errors.Join(tree.PutInventory("new", pool("100-104")), tree.PutInventory("old", pool(test.rest)))
+			}
+			_, err := c.EditTree(t.Context(), "old", split, client.MoveClaims(func(_ *client.Tree, consumers []client.Consumer) error {
+				a := &consumers[0].Allocations[0]
+				a.Provider, a.IDs = "new", map[string][]string{class: {test.id}}
+				return nil
+			}))
+			time.Sleep(15 * time.Second)
+			if client.CodeOf(err) != test.want || isLost(h) {
+				t.Errorf("%s: got the error %v and the hold's error %v, want the code %q and the hold", test.name, err, h.Err(), test.want)
+			}
+		})
+	}
+}
+
+// A claim without a lease has no holder, which is what a cordoned pool asks a user for.
+func TestWatchedClaimGetsItsIDBackFromACordonedPool(t *testing.T) {
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		numbered := map[string]wire.Inventory{"PGPU": {IDs: "100-109"}}
+		for _, name := range []string{"gpu-1", "gpu-2", "gpu-3"} {
+			must(c.PutInventories(t.Context(), name, numbered))(t)
+		}
+		ann := connect(t, r.endpoints(), client.WithHTTPClient(&http.Client{Transport: asUser{r.fakeCluster}}))
+		h := watchTimed(t, ann, time.Hour)
+		time.Sleep(2 * time.Second)
+		admin := r.restore(t, h)
+		must(admin.PutInventories(t.Context(), "gpu", numbered))(t)
+		must(admin.Cordon(t.Context(), "gpu", "restored"))(t)
+		time.Sleep(15 * time.Second)
+		got, err := admin.Consumer(t.Context(), h.Chosen().Consumer)
+		if err != nil || isLost(h) || got.User != "ann" || !slices.Equal(got.Allocations[0].IDs["PGPU"], []string{"100"}) {
+			t.Errorf("got %+v, the error %v and the hold's error %v, want ann's claim of the id 100", got, err, h.Err())
+		}
+		ok(t, h.Release(t.Context()))
+	})
+}
+
+// asUser sends each request as ann, who has the role user.
+type asUser struct{ http.RoundTripper }
+
+func (a asUser) RoundTrip(q *http.Request) (*http.Response, error) {
+	q = q.Clone(q.Context())
+	q.Header.Set("X-Auth-Token", "ann:lab")
+	q.Header.Set("X-Roles", "user")
+	return a.RoundTripper.RoundTrip(q)
+}
