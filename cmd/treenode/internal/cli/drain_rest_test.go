@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 )
@@ -17,7 +18,7 @@ func TestDrainReleasesTheRestOnlyWithTheLastMachine(t *testing.T) {
 - {name: seats, inventories: {CUSTOM_LICENCE: 9}}
 `))
 	succeed(t, n, "claim", "new", "burnt:VCPU=1", "pool:CUSTOM_VLAN=@100", "--name", "lost")
-	succeed(t, n, "claim", "new", "burnt:VCPU=1", "spare:VCPU=1", "pool:CUSTOM_VLAN=@101", "--name", "migrating")
+	succeed(t, n, "claim", "new", "burnt:VCPU=1", "spare:VCPU=1", "pool:CUSTOM_VLAN=@101", "--name", "migrating", "--for", "1h")
 	succeed(t, n, "claim", "new", "seats:CUSTOM_LICENCE=1", "pool:CUSTOM_VLAN=@102", "--name", "no-machine")
 	drain := func(args ...string) string {
 		t.Helper()
@@ -37,4 +38,18 @@ func TestDrainReleasesTheRestOnlyWithTheLastMachine(t *testing.T) {
 	fails(t, n, cmdutil.ExitRejected, "claim", "show", "lost")
 	hasInOrder(t, succeed(t, n, "claim", "show", "migrating"), "@101")
 	hasInOrder(t, succeed(t, n, "claim", "show", "no-machine"), "@102")
+
+	// No job can start on a canceled claim.
+	c, err := client.New([]string{n.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	kept, err := c.Consumer(t.Context(), "migrating")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if hold, _, err := c.HoldOf(t.Context(), kept.UUID, ""); err != nil || hold.CanceledBy != "" {
+		t.Errorf("got the hold %+v and the error %v for a claim that keeps a machine, want it not canceled", hold, err)
+	}
 }

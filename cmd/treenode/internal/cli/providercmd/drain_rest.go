@@ -74,32 +74,45 @@ func (d *drain) isOnMachine(ctx context.Context, id string) (bool, error) {
 	return on, nil
 }
 
+// releasedWhole returns those of the claims of which --release leaves nothing. The given claims list only their
+// allocations in the subtree, and the returned ones only their rests.
+func (d *drain) releasedWhole(ctx context.Context, claims []wire.Consumer) (whole []wire.Consumer, _ error) {
+	below, err := d.subtree(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range claims {
+		c, err := d.s.Consumer(ctx, part.UUID)
+		if client.CodeOf(err) == wire.CodeConsumerNotFound {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		rest, released, err := d.restOf(ctx, c, below)
+		if err != nil {
+			return nil, err
+		}
+		if released || len(rest) == 0 {
+			c.Allocations = rest
+			whole = append(whole, c)
+		}
+	}
+	return whole, nil
+}
+
 // announceRests says, before the confirmation, what --release would take outside the subtree.
 func (d *drain) announceRests(ctx context.Context, claims []wire.Consumer) error {
 	if len(claims) == 0 || d.s.Format != session.Formats[0] {
 		return nil
 	}
-	below, err := d.subtree(ctx)
+	whole, err := d.releasedWhole(ctx, claims)
 	if err != nil {
 		return err
 	}
-	var losers []wire.Consumer
+	losers := slices.DeleteFunc(whole, func(c wire.Consumer) bool { return len(c.Allocations) == 0 })
 	var providers []string
-	for _, part := range claims { // it lists only the allocations in the subtree
-		c, err := d.s.Consumer(ctx, part.UUID)
-		if client.CodeOf(err) == wire.CodeConsumerNotFound {
-			continue
-		} else if err != nil {
-			return err
-		}
-		rest, released, err := d.restOf(ctx, c, below)
-		if err != nil {
-			return err
-		}
-		if released {
-			c.Allocations = rest
-			losers, providers = append(losers, c), append(providers, lookup.ProvidersOf(c)...)
-		}
+	for _, c := range losers {
+		providers = append(providers, lookup.ProvidersOf(c)...)
 	}
 	if len(losers) == 0 {
 		return nil
