@@ -2,6 +2,7 @@ package audit
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/treenode/treenode/fsm"
@@ -14,7 +15,7 @@ func TestHistoryHasEveryIDOfALargeChange(t *testing.T) {
 	const claims = 400
 	ranges := idset.Ranges(idset.ListOf([]idset.ID{{}, {Lo: claims - 1}}))
 	pool := []tree.Op{
-		tree.CreateProvider{UUID: tree.UUID{1}, Name: "pool"},
+		tree.CreateProvider{UUID: tree.UUID{3}, Name: "pool"},
 		tree.SetInventories{Provider: tree.ByName("pool"), Inventories: []tree.InventoryOf{
 			{Class: "IPV4_ADDRESS", Total: claims, MinUnit: 1, MaxUnit: claims, StepSize: 1, Ratio: tree.One, IDs: ranges},
 		}},
@@ -64,6 +65,17 @@ func TestHistoryHasEveryIDOfALargeChange(t *testing.T) {
 					t.Errorf("%+v: got %d omitted changes, want none", c.q, r.MoreChanges)
 				}
 			}
+		}
+	}
+
+	// Neither a large change of providers nor one of other ids can concern an id.
+	dir = t.TempDir()
+	writeAuditAtLevel(t, dir, fsm.EncodeLevel(1e15, fsm.Level, [16]byte{1}), [][]tree.Op{{hosts(400, "host")}, pool, {claim}, {release}})
+	for id, want := range map[string]int{"399": 2, "400": 0} {
+		page, err := History(t.Context(), dir, HistoryQuery{ID: id, Limit: 10})
+		changes := slices.DeleteFunc(page.Records, func(r Record) bool { return r.Kind != Change })
+		if err != nil || len(changes) != want {
+			t.Errorf("id %s: got %d changes and the error %v, want %d", id, len(changes), err, want)
 		}
 	}
 }

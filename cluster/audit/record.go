@@ -87,6 +87,9 @@ type Record struct {
 	// Did lists the actions on the object that History was asked about. It is not
 	// stored.
 	Did []string `json:"-"`
+	// MayOmitIDs is set by History if the command has changed claims, and no line of kind more has an id. Older versions
+	// write none there. It is not stored.
+	MayOmitIDs bool `json:"-"`
 	// Gap holds the first and last index of a gap.
 	Gap *[2]uint64 `json:"gap,omitempty"`
 	// LastRequest and LastIndex identify the last command in the snapshot that a
