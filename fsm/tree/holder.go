@@ -11,7 +11,7 @@ import (
 // a holder: a number that stays until the claim is released or handed over, and outlasts an expiry. It is the
 // revision at which the claim was made, unless the transaction has the precondition ConsumerHolder.
 //
-// A holder is no secret, and gives no right.
+// A holder is no secret. Its only right is to name free ids of a cordoned pool, since a restore leaves no proof of a claim.
 
 // HolderOf returns the holder of a claim or of its ExpiredClaim, or 0 if it has none.
 func (s *State) HolderOf(consumer UUID) uint64 {
