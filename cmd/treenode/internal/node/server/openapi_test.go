@@ -43,11 +43,14 @@ var sampleValues = map[string][]string{
 	"root_required": {"!COMPUTE_NODE"}, "group_policy": {"none"}, "same_subtree": {"_A"}, "request": {"req-1"},
 	"by": {"user", "project", "class", "model"}, "of": {"host-gpu-2", sampleClaim, "lab"}, "target": {"host"}, "kinds": {"class_name"},
 	"since": {"2000-01-01T00:00:00Z", "2100-01-01T00:00:00Z"}, "until": {"2000-01-01T00:10:00Z", "2100-01-01T00:00:00Z"},
-	"after": {"1", sampleGPU}, "holding": {"101"},
+	"after": {"1", sampleGPU, "CUSTOM_VLAN:101"}, "holding": {"101"}, "id": {"101"},
 }
 
 // neededQueries has what a route needs beside its required parameters.
-var neededQueries = map[string]url.Values{"/v1/candidates": {"resources_A": {"VCPU:1"}, "resources": {"PGPU:1"}, "group_policy": {"none"}}}
+var neededQueries = map[string]url.Values{
+	"/v1/candidates":                {"resources_A": {"VCPU:1"}, "resources": {"PGPU:1"}, "group_policy": {"none"}},
+	"/v1/providers/{p}/inventories": {"free_ids": {"true"}},
+}
 
 // apiDocument has the parts of openapi.json that say how to call the GET routes.
 type apiDocument struct {
