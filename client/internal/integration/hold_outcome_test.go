@@ -154,9 +154,12 @@ func TestWatchedClaimGetsItsIDBackFromACordonedPool(t *testing.T) {
 		must(admin.PutInventories(t.Context(), "gpu", numbered))(t)
 		must(admin.Cordon(t.Context(), "gpu", "restored"))(t)
 		time.Sleep(15 * time.Second)
-		got, err := admin.Consumer(t.Context(), h.Chosen().Consumer)
-		if err != nil || isLost(h) || got.User != "ann" || !slices.Equal(got.Allocations[0].IDs["PGPU"], []string{"100"}) {
-			t.Errorf("got %+v, the error %v and the hold's error %v, want ann's claim of the id 100", got, err, h.Err())
+		if isLost(h) {
+			t.Fatalf("got the error %v, want a hold that goes on", h.Err())
+		}
+		got := must(admin.Consumer(t.Context(), h.Chosen().Consumer))(t)
+		if got.User != "ann" || !slices.Equal(got.Allocations[0].IDs["PGPU"], []string{"100"}) {
+			t.Errorf("got %+v, want ann's claim of the id 100", got)
 		}
 		ok(t, h.Release(t.Context()))
 	})
