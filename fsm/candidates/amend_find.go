@@ -53,7 +53,8 @@ func (m *amender) onlyMachine() (tree.Provider, error) {
 		marked = others
 	}
 	if marked = slices.Compact(marked); len(marked) != 1 {
-		return tree.Provider{}, refuse(tree.CodeInvalid, "move.from", "the claim is not on exactly one machine; say which part of it moves, with \"from\" (--from)")
+		return tree.Provider{}, refuse(tree.CodeInvalid, "move.from", "the claim is not on exactly one machine; if a move has kept its source, "+
+			"drop one of the two machines, and otherwise say which part moves, with \"from\" (--from)")
 	}
 	return marked[0], nil
 }
@@ -191,6 +192,9 @@ func (m *amender) search(s *tree.State, r Request) error {
 		}
 		found.sortByGroup()
 		allocations, _ := inEmptiestPools(s, &r, r.AllocationsOf(&found))
+		if err := m.checkSecondCopy(allocations); err != nil {
+			return err
+		}
 		for _, a := range allocations {
 			provider, _ := s.Find(a.Provider)
 			m.grow(field, provider, a.Class, a.Amount, slices.Collect(a.IDs.All))
@@ -198,6 +202,29 @@ func (m *amender) search(s *tree.State, r Request) error {
 		return nil
 	}
 	return &NoRoom{State: s, Request: r}
+}
+
+// checkSecondCopy refuses a move that keeps its source if the claim already has a moved class in the place that was found.
+// Repeating such a move would otherwise double the amounts on its target, and they would stay once the source is dropped.
+func (m *amender) checkSecondCopy(found []tree.AllocationOf) error {
+	if !m.from.Exists() || !m.Amend.Move.KeepSource {
+		return nil
+	}
+	for _, a := range found {
+		place, _ := m.state.Find(a.Provider)
+		if place.HasTrait(sharingTrait) || m.where(func(h *holding) bool { return h.moves && h.class == a.Class }) == nil {
+			continue
+		}
+		machine := markedMachineOf(place)
+		isOtherMachine := machine.Exists() && !isWithin(m.from, machine)
+		for _, h := range m.where(func(h *holding) bool { return h.stays() && h.class == a.Class }) {
+			if p, _ := m.state.ByNumber(h.provider.Number()); p == place || (isOtherMachine && isPartOf(p, machine)) {
+				return refuse(tree.CodeInvalid, "move.keep_source", "the claim already has %s on %s, as after a move that has kept its source; "+
+					"drop that or %s first", a.Class, p.Name(), m.from.Name())
+			}
+		}
+	}
+	return nil
 }
 
 // places returns the values of r.Below to try: from the smallest subtree around what is kept, outwards. It returns nil

@@ -301,6 +301,18 @@ func (a *amending) mayGetDroppedID(c *Choice, wanted Group) bool {
 	return false
 }
 
+// mayRepeatMigration reports whether a move keeps its source, and the claim has one of its classes elsewhere too.
+func (a *amending) mayRepeatMigration(c *Choice) bool {
+	for moved := range a.source {
+		for key := range a.kept {
+			if key.class == moved.class && !a.find(key.provider).shares() {
+				return c.Amend.Move.KeepSource
+			}
+		}
+	}
+	return false
+}
+
 // check returns what is wrong with the claim after an amendment.
 func (a *amending) check(c *Choice, wanted Group, got modelClaim) error {
 	want := maps.Clone(a.kept)
@@ -438,6 +450,7 @@ func TestAmendmentsMatchModel(t *testing.T) {
 			noRoom, isNoRoom := errors.AsType[*NoRoom](err)
 			switch {
 			case isRejected && rejected.Code == tree.CodeInvalid && a.mayGetDroppedID(c, wanted):
+			case isRejected && rejected.Field == "move.keep_source" && a.mayRepeatMigration(c):
 			case (err == nil) != possible, err != nil && !isRejected && !isNoRoom:
 				t.Fatalf("%s: got the error %v, want success = %t", describe(), err, possible)
 			case isNoRoom:

@@ -163,6 +163,7 @@ func TestAmendmentPlaces(t *testing.T) {
 	move := func(from string, groups ...Group) *Choice {
 		return amendment(web, Amendment{Move: &Move{From: from}}, groups...)
 	}
+	migrate := func(from string) *Choice { return amendment(web, Amendment{Move: &Move{From: from, KeepSource: true}}) }
 	const bench = "bench2a:CUSTOM_BENCH=1 lab2:CUSTOM_PORT=@200"
 	for _, c := range []struct {
 		name, has, othersHave string
@@ -191,6 +192,10 @@ func TestAmendmentPlaces(t *testing.T) {
 		{"all parts of a host move", "a0:PCPU=1 gpu-a0:PGPU=1 a1:PCPU=2 gpu-a1:PGPU=1", "", move(""), "b0:PCPU=3 gpu-b0:PGPU=1 gpu-b1:PGPU=1"},
 		{"a group replaces a moved amount", "a0:PCPU=1", "", move("", groupOf("cpus", "PCPU=5")), "b0:PCPU=5"},
 		{"a GPU moves within its host", "a0:PCPU=1 gpu-a0:PGPU=1", "", move("gpu-a0"), "a0:PCPU=1 gpu-a1:PGPU=1"},
+		{"a migration is not repeated", "a0:PCPU=1 b0:PCPU=1", "", migrate("big1"), "invalid at move.keep_source"},
+		{"nor with the target's other GPU", "gpu-a0:PGPU=1 gpu-b0:PGPU=1", "", migrate("big1"), "invalid at move.keep_source"},
+		{"a GPU migrates within its host", "gpu-b0:PGPU=1 b0:PCPU=1", "", migrate("gpu-b0"), "gpu-b0:PGPU=1 b0:PCPU=1 gpu-b1:PGPU=1"},
+		{"a move may join two parts", "a0:PCPU=1 b0:PCPU=1", "", move("big1"), "b0:PCPU=2"},
 		{"among things, a move does not guess", bench, "", move(""), "invalid at move.from"},
 		{"a kept lab stays above the bench", bench, "", move("bench2a"), "lab2:CUSTOM_PORT=@200 bench2b:CUSTOM_BENCH=1"},
 		{"even if it is full", bench, "bench2b:CUSTOM_BENCH=1", move("bench2a"), "no room"},
