@@ -166,6 +166,9 @@ func TestAmendmentHasTheRightsAndLimitsOfAReplacement(t *testing.T) {
 		}
 	}
 	l.wantOwners("vision/ann", "vision/ann", "vision/bob")
+	if got, want := l.want(403, "bob", "POST /v1/claims", amendBody(1, addAddress)), "belongs to user ann"; !strings.Contains(got, want) {
+		t.Errorf("a colleague's claim: got %s, want a message with %q", got, want)
+	}
 
 	text := l.want(200, "olga", "POST /v1/claims", amendBody(2, `"drop": [{"provider": "host-2"}], "add": [{"provider": "other", "resources": {"VCPU": 1}}]`))
 	if got := decoded[wire.Result](t, text).OutOfService; len(got) != 1 {
