@@ -114,5 +114,8 @@ func TestUserReadsOnlyOwnPartOfAnIDsHistory(t *testing.T) {
 		if got := strings.Join(events, " "); got != c.want || h.Of == nil || h.Of.Kind != "id" {
 			t.Errorf("%s reads %s: got %q about %+v, want %q about an id", c.token, c.of, got, h.Of, c.want)
 		}
+		if want := c.token == "ann"; h.OnlyOwn != want {
+			t.Errorf("%s reads %s: got only_own = %t, want %t", c.token, c.of, h.OnlyOwn, want)
+		}
 	}
 }

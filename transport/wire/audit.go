@@ -22,6 +22,8 @@ type History struct {
 	KnownSince time.Time     `json:"known_since,omitzero"`
 	KnownIndex uint64        `json:"known_index,omitempty"`
 	Records    []AuditRecord `json:"records"`
+	// OnlyOwn is set if the history of an id omits the claims of others, which the caller may not read.
+	OnlyOwn bool `json:"only_own,omitempty"`
 	// Next, if set, is the "after" parameter for the next (older) page. It can be set on an empty page.
 	Next string `json:"next,omitempty"`
 }

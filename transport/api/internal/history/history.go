@@ -66,6 +66,7 @@ func (a *Log) history(c *rest.Call) (rest.Response, error) {
 	}
 	return rest.Response{Body: wire.History{
 		Node: c.Node.Status().NodeID, Of: current, KnownSince: known.Time, KnownIndex: known.Index, Records: show.AuditPage(page), Next: page.Next,
+		OnlyOwn: ownOnly && q.ID != "",
 	}}, nil
 }
 

@@ -56,3 +56,10 @@ func TestUnknownSubjectIsNotDeniedBeforeTheLastPage(t *testing.T) {
 		}
 	}
 }
+
+func TestUserIsNotToldThatNobodyHadAnID(t *testing.T) {
+	got := coverageNote("10.1.0.5", &wire.History{Node: "n1", KnownSince: time.Unix(1, 0), OnlyOwn: true}, time.Time{})
+	if want := "You see only your own claims"; !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want it to begin with %q", got, want)
+	}
+}
