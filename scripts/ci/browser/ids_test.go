@@ -29,10 +29,12 @@ func (l lab) addAddressPlan() {
 	}
 }
 
+// holders is the script that lists the holders in the panel of a provider.
+const holders = `[...document.querySelectorAll('aside section td:first-child')].map((c) => c.innerText).join(' ')`
+
 func TestAddressPlan(t *testing.T) {
 	l := newLab(t)
 	l.addAddressPlan()
-	const holders = `[...document.querySelectorAll('aside section td:first-child')].map((c) => c.innerText).join(' ')`
 
 	b := l.visit(l.user, "#/trees?at=net-6")
 	b.becomes(holders, "vm-1 vm-2 vm-0")
@@ -62,6 +64,16 @@ func TestAddressPlan(t *testing.T) {
 		"Status, Waiting nobody, Shared pools")
 	b.becomes(`[...document.querySelectorAll('.pool li a')].map((a) => a.innerText).join(' ')`, "vm-1 vm-2 vm-0 vm-1 vm-2 vm-0")
 	b.screenshot("address-status")
+}
+
+func TestDualStackHoldersAreInTheOrderOfIPv4(t *testing.T) {
+	l := newLab(t)
+	l.send("POST", "txn", object{"ops": []object{{"create_resource_class": object{"name": "CUSTOM_V6"}}}})
+	l.populate(object{"name": "net", "inventories": object{"IPV4_ADDRESS": object{"ids": "10.1.0.0/24"}, "CUSTOM_V6": object{"ids": "2001:db8::/64"}}})
+	l.prints("claim new --name only-6 net:CUSTOM_V6=1")
+	l.prints("claim new --name both net:CUSTOM_V6=1,IPV4_ADDRESS=@10.1.0.100")
+	l.prints("claim new --name only-4 net:IPV4_ADDRESS=@10.1.0.9")
+	l.visit(l.user, "#/trees?at=net").becomes(holders, "only-4 both only-6")
 }
 
 func TestTotalsShowFullestClasses(t *testing.T) {

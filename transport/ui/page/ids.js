@@ -48,15 +48,20 @@ function sortKey(id) {
 }
 
 /**
- * sortByID orders consumers by their lowest id of the providers' first numbered class. Those without one come last, in their given order.
+ * sortByID orders consumers by their lowest IPv4 address, and those without one by the providers' other numbered classes.
+ * Those without any id come last, in their given order.
  * @template {{ allocations: { ids?: Record<string, string[]> }[] }} Consumer
  * @param {Consumer[]} consumers
  * @param {{ inventories: Record<string, { ids?: string }> }[]} providers
  * @returns {Consumer[]}
  */
 export function sortByID(consumers, providers) {
-  const [cls] = providers.flatMap(({ inventories }) => Object.keys(inventories).filter((name) => inventories[name].ids));
+  const numbered = providers.flatMap(({ inventories }) => Object.keys(inventories).filter((name) => inventories[name].ids));
+  const classes = [...new Set([...numbered.filter((name) => name === 'IPV4_ADDRESS'), ...numbered])];
   const last = '~';
-  const keyed = consumers.map((consumer) => ({ consumer, key: consumer.allocations.flatMap((a) => a.ids?.[cls] || []).map(sortKey).sort()[0] ?? last }));
+  const keyed = consumers.map((consumer) => ({
+    consumer,
+    key: classes.map((cls) => consumer.allocations.flatMap((a) => a.ids?.[cls] || []).map(sortKey).sort()[0] ?? last).join(' '),
+  }));
   return keyed.sort((a, b) => Number(a.key > b.key) - Number(a.key < b.key)).map(({ consumer }) => consumer);
 }
