@@ -98,7 +98,8 @@ func (m *amender) request() (Request, error) {
 		if j < 0 {
 			j, all = len(all), append(all, Resource{Class: h.class})
 		}
-		if all[j].Amount += h.amount; all[j].Amount > maxAmount {
+		all[j].Amount += h.amount
+		if all[j].Amount > maxAmount {
 			return r, refuse(tree.CodeInvalid, "move", "a search can find at most %d of %s; move the claim in parts", maxAmount, h.class)
 		}
 	}

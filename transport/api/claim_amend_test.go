@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 	"github.com/treenode/treenode/transport/policy"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -209,6 +210,16 @@ func TestOnlyItsHolderAmendsALeasedClaim(t *testing.T) {
 	for _, c := range [][2]string{{"", "invalid amend.preconditions"}, {byHolder(holder + 1), "conflict"}, {byHolder(holder), "host-1 map[VCPU:2]"}} {
 		if got := l.amend("ann", 2, addCPU+c[0]); !strings.HasPrefix(got, c[1]) {
 			t.Errorf("with%s: got %q, want it to begin with %q", c[0], got, c[1])
+		}
+	}
+}
+
+func TestJobsClaimCannotBeAmended(t *testing.T) {
+	l := newAmendLab(t)
+	for _, kind := range []jobid.Kind{jobid.Foreground, jobid.Submitted} {
+		body := fmt.Sprintf(`{"amend": {"consumer": %q, %s}}`, kind.Mark(jobid.Consumer("0a1b2c3d", "seed")), addCPU)
+		if got, want := l.postClaim("olga", "", body), "invalid amend.consumer"; got != want {
+			t.Errorf("%s: got %q, want %q", body, got, want)
 		}
 	}
 }
