@@ -49,8 +49,12 @@ func (d *drill) checkPool(ctx context.Context, c *client.Client, inUse string) e
 	if next == inUse {
 		return fmt.Errorf("the address %s was given out after the archive, and again after the restore", inUse)
 	}
-	if _, err := claimAddress(ctx, c, inUse); err != nil {
+	again, err := claimAddress(ctx, c, inUse)
+	if err != nil {
 		return fmt.Errorf("the holder of %s does not get it back: %w", inUse, err)
+	}
+	if again != inUse {
+		return fmt.Errorf("the holder of %s has named that address, but got %s", inUse, again)
 	}
 	d.logf("a new claim gets %s, and the holder of %s gets that back", next, inUse)
 	return nil
