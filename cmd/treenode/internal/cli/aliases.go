@@ -41,7 +41,7 @@ var aliases = map[string][]string{
 	"device remove":        {"delete", "rm"},
 	"device replace":       {"set"},
 	"claim":                {"claims", "consumer", "consumers", "allocation", "allocations"},
-	"claim new":            {"create", "add"},
+	"claim new":            {"create"},
 	"claim show":           {"get", "describe"},
 	"claim list":           {"ls"},
 	"claim replace":        {"set"},

@@ -44,10 +44,14 @@ var repeatedCommands = []string{
 	"aggregate rename zone other",
 	"aggregate replace h2 spare",
 	"apply -f DIR/farm.yaml",
+	"claim add a h2:DISK_GB=1",
+	"claim add a VCPU=1",
+	"claim drop a VCPU=1",
 	"claim extend a --for +3h",
 	"claim extend a --for 2h --shorten",
 	"claim extend idle",
 	"claim extend leased --for +1h",
+	"claim move a --keep-source",
 	"claim new h1:VCPU=1 --name new --for 1h --user ann",
 	"claim new --find VCPU=1 --find DISK_GB=1 --count 2 --name new",
 	"claim release a idle",
@@ -224,7 +228,7 @@ func (s *retryStore) furnish() {
 		{SetUserLimit: &wire.SetUserLimit{User: "ann", ResourceClass: wire.IdleClass, Limit: new(int64(3600))}},
 	}
 	claim := func(n int, name, user, provider string, lease int64) {
-		allocations := []wire.Allocation{{Provider: provider, Resources: map[string]int64{"VCPU": 1}}}
+		allocations := []wire.Allocation{{Provider: provider, Resources: map[string]int64{"VCPU": 2}}}
 		ops = append(ops,
 			wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: id(n), Project: "lab", User: user, Allocations: allocations}}}},
 			wire.Op{Hold: &wire.HoldConsumer{Consumer: id(n), ForSeconds: 4 * 3600, LeaseSeconds: lease}},
