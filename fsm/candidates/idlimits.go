@@ -9,31 +9,43 @@ import (
 // CheckIDLimits returns the rejection that a claim of the request for some consumers would get for too many ids,
 // whichever providers it took. It returns nil if there is none.
 func (r *Request) CheckIDLimits(s *tree.State, consumers int) *tree.Error {
-	check := func(counts func(class string) bool) *tree.Error {
+	if !s.HasIDs() {
+		return nil
+	}
+	check := func(maxProviders int) *tree.Error {
 		var ids int64
 		for _, g := range r.Groups {
 			for _, res := range g.Resources {
-				if counts(res.Class) {
-					ids += res.Amount
-				}
+				ids += idsNeeded(s, res, maxProviders)
 			}
 		}
 		return cmp.Or(tree.CheckConsumerIDs(ids), tree.CheckUnnamedIDs(ids*int64(consumers)))
 	}
 	// Only a request that might be rejected is worth reading all providers of its classes.
-	if check(func(class string) bool { return areNumbered(s, class, 1) }) == nil {
+	if check(1) == nil {
 		return nil
 	}
-	return check(func(class string) bool { return areNumbered(s, class, s.NumProviders()) })
+	return check(s.NumProviders() + 1)
 }
 
-// areNumbered reports whether a class has providers, and the first n of them all have ids for it.
-func areNumbered(s *tree.State, class string, n int) (numbered bool) {
-	for p := range s.ProvidersWithClass(class, 0) {
-		numbered = p.IDs(class) != ""
-		if n--; n == 0 || !numbered {
-			break
+// idsNeeded returns the part of an amount that only numbered inventories can supply. If it stops after maxProviders
+// providers, it assumes that the others are numbered, so the result may be too high.
+func idsNeeded(s *tree.State, res Resource, maxProviders int) int64 {
+	class, _ := s.ClassNumber(res.Class)
+	left, hasNumbered := res.Amount, false
+	for p := range s.ProvidersWithClass(res.Class, 0) {
+		if p.IDs(res.Class) != "" {
+			hasNumbered = true
+		} else {
+			_, capacity, _ := p.FreeOf(class)
+			left -= capacity
+		}
+		if maxProviders--; left <= 0 || maxProviders == 0 {
+			return max(left, 0)
 		}
 	}
-	return numbered
+	if !hasNumbered {
+		return 0
+	}
+	return left
 }

@@ -41,6 +41,7 @@ func TestSearchOffersNoMoreIDsThanAClaimCanHave(t *testing.T) {
 	const address, disk = "IPV4_ADDRESS", "DISK_GB"
 	numbered := []tree.InventoryOf{poolInventory(address, 5000, true), poolInventory(disk, 5000, true)}
 	counted := []tree.InventoryOf{poolInventory(address, 5000, false)}
+	small := []tree.InventoryOf{poolInventory(address, 10, false)}
 	for name, c := range map[string]struct {
 		state     *tree.State
 		resources []Resource
@@ -50,6 +51,8 @@ func TestSearchOffersNoMoreIDsThanAClaimCanHave(t *testing.T) {
 		"the most":       {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 1000}}, false, "pool0"},
 		"one more":       {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 1001}}, true, ""},
 		"two classes":    {sharedPoolsOf(t, numbered), []Resource{{Class: address, Amount: 600}, {Class: disk, Amount: 600}}, true, ""},
+		"a small first":  {sharedPoolsOf(t, small, numbered), []Resource{{Class: address, Amount: 2000}}, true, ""},
+		"a small last":   {sharedPoolsOf(t, numbered, small), []Resource{{Class: address, Amount: 2000}}, true, ""},
 		"a counted pool": {sharedPoolsOf(t, numbered, counted), []Resource{{Class: address, Amount: 1001}}, false, "pool1"},
 	} {
 		r := Request{Groups: []Group{{Resources: c.resources}}, Rules: OneMachine, Nested: true}
