@@ -7,8 +7,8 @@ func TestRequeuedPartsAreOneJob(t *testing.T) {
 	l := newSubmitLab(t, 1)
 	l.expectOutput(t, `KEY=kept treenode submit --gpus 1 --for 2s --requeue 1 --name big -- sh -c 'echo $KEY-$TREENODE_PART >>ran; test -e fixed || exec sleep 600'
 		treenode wait big || echo code $?; treenode jobs`, "code 124", "timeout, part 2/2")
-	l.expectOutput(t, "touch fixed; KEY=new treenode retry big --for 1h; treenode wait big; treenode jobs", "done, part 1/2")
-	l.expectOutput(t, "echo ran: $(cat ran).", "ran: kept-1 kept-2 new-1.")
+	l.expectOutput(t, "touch fixed; KEY=new0123456789abcdef treenode retry big --for 1h; treenode wait big; treenode jobs", "done, part 1/2")
+	l.expectOutput(t, "echo ran: $(cat ran).", "ran: kept-1 kept-2 new0123456789abcdef-1.")
 	l.expectRejected(t, "treenode submit --gpus 1 --requeue -1 -- true", 2, "from 0 to 1000")
 	l.expectRejected(t, "treenode submit --gpus 1 --requeue 1 --attach -- true", 125, "--requeue is for jobs in the background")
 }

@@ -41,9 +41,9 @@ func TestSweepRunsInOrderAndIsRetried(t *testing.T) {
 	l.expectOutput(t, "head -1 "+l.records(t, "s")[3].Log, `TREENODE_EACH_N=2 treenode submit --gpus 1 --name s --log 2-%j.log -- sh job.sh '*'`)
 	l.expectRejected(t, "treenode retry plot", 1, "retry that one too")
 
-	l.must(t, ".", `touch work/go; treenode wait $(KEY=-new treenode retry -q s plot)`)
+	l.must(t, ".", `touch work/go; treenode wait $(KEY=-new0123456789abcdef treenode retry -q s plot)`)
 	l.expectOutput(t, "treenode retry s plot; treenode jobs s", "no job to retry", "failed (retried)")
-	l.expectRan(t, "$(id);1-old", "$(id);2-old", "*1-old", "*2-old", "$(id);2-new", "*2-new", "plot")
+	l.expectRan(t, "$(id);1-old", "$(id);2-old", "*1-old", "*2-old", "$(id);2-new0123456789abcdef", "*2-new0123456789abcdef", "plot")
 	l.must(t, "work", "treenode wait $(treenode submit -q --gpus 1 --after s -- true)")
 }
 
