@@ -173,6 +173,7 @@ func (s *site) cpuTime() (time.Duration, error) {
 func (s *site) expand(text string) string {
 	return strings.NewReplacer(
 		"$CLASS", s.class, "$AREA", s.area, "$MANY", strconv.Itoa(min(s.size/20, 1000)),
+		"$EXCESS", strconv.Itoa(cmp.Or(s.excess, 1_000_000)),
 		"$UUID", spareConsumer, "$LEAF", leafUUID, "$AGGREGATE", aggregateUUID(0),
 	).Replace(text)
 }

@@ -113,7 +113,7 @@ var features = []feature{
 // Parts of questions.
 const (
 	one     = `"groups":[{"resources":{"$CLASS":1}}]`
-	tooMuch = `{"groups":[{"resources":{"$CLASS":1000000},"traits":["CUSTOM_FAST"]}]}`
+	tooMuch = `{"groups":[{"resources":{"$CLASS":$EXCESS},"traits":["CUSTOM_FAST"]}]}`
 )
 
 func oneOf(class string) wire.Question {

@@ -32,6 +32,8 @@ func aggregateUUID(i int) string { return fmt.Sprintf("aaaaaaaa-0000-4000-8000-%
 type shape struct {
 	name  string
 	class string
+	// excess is an amount that never fits, if a million would be rejected without a search.
+	excess int
 	// add adds about n providers, or ids, below or beside "top".
 	add func(l *layout, n int)
 	// packed claims the first half of the units, as a search would. Otherwise every other unit is claimed.
@@ -63,9 +65,9 @@ var shapes = []shape{
 			l.last().Aggregates = []string{aggregateUUID(i / 10)}
 		}
 	}},
-	{name: "ids", class: "CUSTOM_VLAN", add: func(l *layout, n int) {
+	{name: "ids", class: "CUSTOM_VLAN", excess: 1000, add: func(l *layout, n int) {
 		l.add("area", "top", "CUSTOM_VLAN", int64(n), "CUSTOM_AREA")
-		l.last().Inventories["CUSTOM_VLAN"] = wire.Inventory{Total: int64(n), IDs: fmt.Sprintf("1-%d", n)}
+		l.last().Inventories["CUSTOM_VLAN"] = wire.Inventory{Total: int64(n), MaxUnit: 999, IDs: fmt.Sprintf("1-%d", n)}
 	}},
 	{name: "labs", class: "CUSTOM_BENCH", add: func(l *layout, n int) {
 		for range n / 5 {
