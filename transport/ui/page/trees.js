@@ -124,7 +124,7 @@ function totalClasses({ classes, usage }) {
   return classes.filter((cls) => fullest.includes(cls));
 }
 
-/** @param {import('./ids.js').Listing} listing */
+/** @param {Awaited<ReturnType<typeof lookUpID>>[number]} listing */
 const describeListing = ({ id, pool, holder, free }) => [
   `${id} of `, providerLink(pool.name),
   holder ? [' is held by ', link('projects', { consumer: holder.uuid }, holder.label)] : free ? ' is free' : ' is listed', '. ',
