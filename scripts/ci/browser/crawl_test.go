@@ -46,7 +46,8 @@ func TestEveryLinkAndFilter(t *testing.T) {
 	t.Run("empty", func(t *testing.T) {
 		l := newLab(t)
 		l.populate(provider("gpu-1", "", "", 0)) // for the fields that take a name
-		l.visit(l.admin, "#/status").crawl("link #/status?idle=true", "link #/users?")
+		// Without GPUs, Status shows its filters only while one is chosen.
+		l.visit(l.admin, "#/status?free=true").crawl("link #/status?idle=true", "link #/users?")
 	})
 	t.Run("filled", func(t *testing.T) {
 		l := newLab(t)
