@@ -1,11 +1,23 @@
 // Package labsim tests a whole lab in virtual time: real servers with stored users and the default log
 // engine, real Raft on a lossy network, the real client, and the real logic of "treenode run", of a
-// submitted job and of the agent. docs/internals/testing.md says how to run it, and what is replaced by test
-// code.
+// submitted job and of the agent. docs/internals/testing.md says how to run it.
 //
 // One run is called a history. Its seed picks a small lab, a subset of the events, a few scenes, and when each
 // happens. Small labs and subsets make rare pairs of events frequent. At the end the faults stop, the commands
 // finish their work, and every job must end by itself.
+//
+// # What is simulated
+//
+// The waiter, both ends of its ssh protocol, and the rules for retries and repeats are real too. Raft's timeouts are
+// 1 second, leases last 10 seconds, and agents send a heartbeat every 5 seconds. The nodes' regular comparison of
+// states is off.
+//
+//   - Test code replaces the network, the clocks, processes and their supervision, lock files, the waiter's disk and
+//     socket, ssh, and the GPU driver with the parsing of its output.
+//   - Commands such as drain, claim, submit and restore are test code that calls the same packages.
+//   - In a power cut, a node is cut off and closed, so its disk loses nothing. An upgrade is a rolling restart with
+//     the same program.
+//   - TLS, the Placement API, and a restore that undoes a change of an account are absent.
 //
 // # What is checked
 //
