@@ -15,31 +15,54 @@ import (
 // UpgradeIDs respells the ranges of an older export. Like the raise to format level 14, it gives each pool of addresses
 // that overlaps an earlier one its provider's UUID as its space.
 func (c *Contents) UpgradeIDs() {
-	listed := map[string][][2]idset.ID{} // the ranges of the default space by class, sorted
-	position := func(class string, id idset.ID) int {
-		at, _ := slices.BinarySearchFunc(listed[class], id, func(r [2]idset.ID, id idset.ID) int { return r[1].Compare(id) })
-		return at
-	}
+	inDefaultSpace := map[string]disjointRanges{} // by class
 	for _, p := range c.Providers {
 		for class, i := range p.Inventories {
 			ranges, err := idset.ParseStored(i.IDs)
 			if err != nil || ranges == "" {
 				continue // idObstacles reports the error
 			}
-			for n := 0; n < ranges.Len() && i.Space == "" && ranges.AreAddresses(); n++ {
-				first, last := ranges.At(n)
-				if at := position(class, first); at < len(listed[class]) && listed[class][at][0].Compare(last) <= 0 {
+			if i.Space == "" && ranges.AreAddresses() {
+				if listed := inDefaultSpace[class]; listed.overlaps(ranges) {
 					i.Space = p.UUID
+				} else {
+					inDefaultSpace[class] = listed.insert(ranges)
 				}
-			}
-			for n := 0; n < ranges.Len() && i.Space == "" && ranges.AreAddresses(); n++ {
-				first, last := ranges.At(n)
-				listed[class] = slices.Insert(listed[class], position(class, first), [2]idset.ID{first, last})
 			}
 			i.IDs = ranges.String()
 			p.Inventories[class] = i
 		}
 	}
+}
+
+// disjointRanges is a sorted list of ranges that do not overlap.
+type disjointRanges []idRange
+
+type idRange struct{ first, last idset.ID }
+
+// search returns the index of the first range that does not end before id.
+func (d disjointRanges) search(id idset.ID) int {
+	at, _ := slices.BinarySearchFunc(d, id, func(r idRange, id idset.ID) int { return r.last.Compare(id) })
+	return at
+}
+
+func (d disjointRanges) overlaps(r idset.Ranges) bool {
+	for n := range r.Len() {
+		first, last := r.At(n)
+		if at := d.search(first); at < len(d) && d[at].first.Compare(last) <= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// insert returns d with the ranges of r, which must not overlap it.
+func (d disjointRanges) insert(r idset.Ranges) disjointRanges {
+	for n := range r.Len() {
+		first, last := r.At(n)
+		d = slices.Insert(d, d.search(first), idRange{first, last})
+	}
+	return d
 }
 
 // Separated returns the names of the providers that have their own UUID as a space.
@@ -108,14 +131,22 @@ func (p *planner) planPoolRemovals() {
 	add := p.newStage("pool removals", false)
 	for _, have := range p.target.Providers {
 		if want, inSource := p.sourceProviders[have.UUID]; p.exchanging[have.UUID] && (inSource || p.options.Prune) {
-			if classes := slices.DeleteFunc(extraInventories(want, have), func(class string) bool { return !p.isRemovedEarly(have, class) }); len(classes) > 0 {
+			if classes, _ := p.removedInventories(want, have); len(classes) > 0 {
 				add(wire.Op{RemoveInventories: &wire.RemoveInventories{Provider: have.UUID, Classes: classes}})
 			}
 		}
 	}
 }
 
-// isRemovedEarly reports whether planPoolRemovals is the one to remove an inventory that the source lacks.
-func (p *planner) isRemovedEarly(have Provider, class string) bool {
-	return p.exchanging[have.UUID] && have.Inventories[class].IDs != ""
+// removedInventories returns the classes that only have has. planPoolRemovals removes the early ones, and
+// planInventoryRemovals the late ones.
+func (p *planner) removedInventories(want, have Provider) (early, late []string) {
+	for _, class := range extraInventories(want, have) {
+		if p.exchanging[have.UUID] && have.Inventories[class].IDs != "" {
+			early = append(early, class)
+		} else {
+			late = append(late, class)
+		}
+	}
+	return early, late
 }
