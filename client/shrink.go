@@ -61,20 +61,25 @@ func newShrinker(t reflect.Type, outer map[reflect.Type]bool) shrinker {
 	return nil
 }
 
-func newStructShrinker(t reflect.Type, outer map[reflect.Type]bool) (all shrinker) {
+func newStructShrinker(t reflect.Type, outer map[reflect.Type]bool) shrinker {
+	type field struct {
+		index  int
+		shrink shrinker
+	}
+	var fields []field
 	for i := range t.NumField() {
-		shrink, earlier := newShrinker(t.Field(i).Type, outer), all
-		if shrink == nil || !t.Field(i).IsExported() {
-			continue
-		}
-		all = func(v reflect.Value) {
-			if earlier != nil {
-				earlier(v)
-			}
-			shrink(v.Field(i))
+		if shrink := newShrinker(t.Field(i).Type, outer); shrink != nil && t.Field(i).IsExported() {
+			fields = append(fields, field{i, shrink})
 		}
 	}
-	return all
+	if fields == nil {
+		return nil
+	}
+	return func(v reflect.Value) {
+		for _, f := range fields {
+			f.shrink(v.Field(f.index))
+		}
+	}
 }
 
 func shrinkMap(v reflect.Value) {
