@@ -43,10 +43,9 @@ func (c *Conn) KeptToken() string {
 	return *cmp.Or(c.jobToken.kept.Load(), new(""))
 }
 
-// jobToken is the token that a job uses. Only kept is safe for concurrent use.
-type jobToken struct {
-	token string
-	// identify returns the owner of a token.
+// JobToken is the token that a job uses. Only kept is safe for concurrent use.
+type JobToken struct {
+	token    string
 	identify func(token string) (wire.Identity, error)
 	// user is the owner of token, or "" if the cluster has not told.
 	user string
@@ -55,8 +54,13 @@ type jobToken struct {
 	kept     atomic.Pointer[string]
 }
 
-// source returns the source for the job's client. inFile returns the content of its token file.
-func (j *jobToken) source(inFile func() string) client.TokenSource {
+// NewJobToken returns the token with which a job begins. identify returns the owner of a token.
+func NewJobToken(token string, identify func(token string) (wire.Identity, error)) *JobToken {
+	return &JobToken{token: token, identify: identify}
+}
+
+// Source returns the source for the job's client. inFile returns the content of its token file.
+func (j *JobToken) Source(inFile func() string) client.TokenSource {
 	read := func() (string, error) {
 		err := j.follow(inFile())
 		return j.token, err
@@ -67,9 +71,10 @@ func (j *jobToken) source(inFile func() string) client.TokenSource {
 }
 
 // follow switches to the next token if that is of the same user. It takes another user's only once the cluster rejects the present
-// one, and only if that user may act on all claims, or if the job's user is unknown.
-func (j *jobToken) follow(next string) error {
-	if next == j.token || next == j.declined {
+// one, and only if that user may act on all claims, or if the job's user is unknown. It asks for that user before the file
+// changes, because the cluster does not name the owner of a revoked token.
+func (j *JobToken) follow(next string) error {
+	if j.user != "" && (next == j.token || next == j.declined) {
 		return nil
 	}
 	own, err := j.identify(j.token)
@@ -82,6 +87,9 @@ func (j *jobToken) follow(next string) error {
 		return err
 	}
 	j.user = cmp.Or(own.User, j.user)
+	if next == j.token {
+		return nil
+	}
 	other, err := j.identify(next)
 	if err != nil {
 		return err
@@ -98,7 +106,7 @@ func (j *jobToken) follow(next string) error {
 	return nil
 }
 
-// identifyAt returns a jobToken.identify that calls a cluster with a client of its own, so that it needs no token source.
+// identifyAt returns a JobToken.identify that calls a cluster with a client of its own, so that it needs no token source.
 func identifyAt(ctx context.Context, endpoints []string, options []client.Option) func(string) (wire.Identity, error) {
 	return func(token string) (wire.Identity, error) {
 		c, err := client.New(endpoints, slices.Concat(options, []client.Option{client.WithToken(token), client.WithTimeout(whoAmITimeout)})...)

@@ -23,11 +23,12 @@ func TestJobFollowsItsTokenFileOnlyAsItsOwnUser(t *testing.T) {
 		"outage":                  {steps: []string{"ann-user-1 outage"}, want: first},
 		"a person":                {steps: []string{"ann-user-1"}, want: first, wantKept: first},
 		"a person, then revoked":  {steps: []string{"ann-user-1", "ann-user-2 " + first}, want: first, wantKept: first},
+		"revoked, then a person":  {steps: []string{first, "ann-user-1 " + first}, want: first, wantKept: first},
 		"a person, then renewed":  {steps: []string{"ann-user-1", "admin-admin-2 " + first}, want: "admin-admin-2", wantKept: "admin-admin-2"},
 		"a service":               {steps: []string{"ci-service-1"}, want: first, wantKept: first},
 		"a service, then revoked": {steps: []string{"ci-service-1", "ci-service-1 " + first}, want: "ci-service-1", wantKept: "ci-service-1"},
 	} {
-		conn := &Conn{jobToken: &jobToken{token: first}}
+		conn := &Conn{jobToken: &JobToken{token: first}}
 		for _, step := range c.steps {
 			inFile, rejected, _ := strings.Cut(step, " ")
 			conn.jobToken.identify = func(token string) (wire.Identity, error) {

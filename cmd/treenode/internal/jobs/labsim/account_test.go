@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/treenode/treenode/client"
+	"github.com/treenode/treenode/cmd/treenode/internal/cli/remote"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -39,6 +40,8 @@ var accessEvents = []event{
 	{"transactions of an agent", 2, 1, sendAgentTransactions},
 }
 
+var tokenFileEvent = event{"another user's token in the file", 1, 1, func(a *action) { a.changeAccount(swapTokenFile) }}
+
 // addAccessSteps adds steps of accessEvents to a plan. They have their own random stream, and take no
 // step away from the other events.
 func (p *plan) addAccessSteps() {
@@ -47,6 +50,9 @@ func (p *plan) addAccessSteps() {
 	enabled, end := subset(r, accessEvents), p.steps[len(p.steps)-1].at+time.Second
 	for i := range r.Uint64N(8) {
 		p.steps = append(p.steps, step{at: between(r, 0, end), event: pick(r, enabled), stream: stream + 1 + i})
+	}
+	if p.seed%8 == 2 || p.seed%8 == 3 { // one seed for each order of the queue, and none of rareCases
+		p.steps = append(p.steps, step{at: between(r, 0, end), event: &tokenFileEvent, stream: stream + 16})
 	}
 }
 
@@ -69,6 +75,8 @@ type person struct {
 	name string
 	// token is that of their stored login, which may be out of date.
 	token string
+	// tokenFile, if not nil, takes the place of the stored login for their jobs.
+	tokenFile client.TokenSource
 	// accounts are the acknowledged ones, oldest first.
 	accounts []account
 	// projects are all that they were ever given.
@@ -120,11 +128,15 @@ func (r *request) barredSince(t time.Time) bool {
 }
 
 // currentToken is the job's client.TokenSource.
-func (j *labJob) currentToken(context.Context) (token string, _ error) {
+func (j *labJob) currentToken(ctx context.Context) (token string, _ error) {
 	if j.fixedToken != "" {
 		return j.fixedToken, nil
 	}
-	j.lab.locked(func() { token = j.user.token })
+	var file client.TokenSource
+	j.lab.locked(func() { token, file = j.user.token, j.user.tokenFile })
+	if file != nil {
+		return file(ctx)
+	}
 	return token, nil
 }
 
@@ -334,11 +346,75 @@ func (a *action) aWhile() { a.sleep(time.Duration(min(1, a.IntN(3))) * between(a
 
 func newToken(a *action, p *person) {
 	a.whileBarred(p, func() {
-		a.store(p, "replace the token", p.account(), func(ctx context.Context, c *client.Client) (string, error) {
-			return c.IssueToken(ctx, p.name, "")
-		})
+		a.replaceToken(p)
 		a.aWhile()
 		a.logIn(p)
+	})
+}
+
+// swapTokenFile gives the person's jobs a token file, which has the token of somebody without rights over them for a while. The
+// jobs must keep their own token, even if that is replaced before or after the swap. The audit shows whose token they have used.
+func swapTokenFile(a *action, p *person) {
+	other := pickIf(a.Rand, a.people, func(o *person) bool { return !o.busy && o.account().mayClaim() && o.account().role != roleAdmin })
+	if other == nil {
+		return
+	}
+	other.busy = true
+	defer func() { other.busy = false }()
+	inFile, isKnown := p.token, false
+	token := remote.NewJobToken(p.token, func(token string) (owner wire.Identity, err error) {
+		a.locked(func() {
+			err = a.command(p.withToken(token), func(ctx context.Context, c *client.Client) (err error) {
+				owner, err = c.WhoAmI(ctx)
+				return err
+			})
+			isKnown = isKnown || err == nil
+		})
+		return owner, err
+	})
+	var source client.TokenSource
+	a.unlocked(func() {
+		source = token.Source(func() (content string) {
+			a.locked(func() { content = inFile })
+			return content
+		})
+	})
+	if !isKnown { // the jobs would have learned their user when they began
+		return
+	}
+	p.tokenFile = source
+	defer func() { p.tokenFile = nil }()
+	swap := func() {
+		inFile = other.token
+		a.happensTo(p, "the token of "+other.name)
+		a.aWhile()
+	}
+	checkKept := func() {
+		var got string
+		a.unlocked(func() { got, _ = source(a.ctx) }) // it returns no errors
+		if got != p.token {
+			a.fail(authorized, "the jobs of %s have given up their token after their file got that of %s", p.name, other.name)
+		}
+	}
+	order := a.IntN(3)
+	if order > 0 {
+		swap()
+		checkKept()
+	}
+	if order < 2 {
+		a.whileBarred(p, func() {
+			a.replaceToken(p)
+			swap()
+			checkKept()
+			p.tokenFile = nil
+			a.logIn(p)
+		})
+	}
+}
+
+func (a *action) replaceToken(p *person) {
+	a.store(p, "replace the token", p.account(), func(ctx context.Context, c *client.Client) (string, error) {
+		return c.IssueToken(ctx, p.name, "")
 	})
 }
 
