@@ -14,12 +14,15 @@ import (
 )
 
 // checkDaemon rejects a container that cannot be part of the job, and warns of one that would miss its grace period. For
-// any other command, it warns of work that is left to a daemon.
+// any other command, it warns of work that is left to a daemon, or refuses that if it could outlive a licence.
 func (c *reporter) checkDaemon(q wire.Question, daemons jobscript.Daemons) error {
 	command, err := submit.ContainerOf(q, c.args)
 	flags := c.session.Cmd.Flags()
 	switch usesClaim := c.flags != nil && c.flags.existing != ""; {
 	case usesClaim, command == nil && err == nil:
+		if err := refuseScript(c.session.Cmd, submit.CheckUnlabelled(q, c.args, daemons)); err != nil {
+			return err
+		}
 		c.daemons = daemons
 		c.warnOfDaemon()
 	case err != nil:

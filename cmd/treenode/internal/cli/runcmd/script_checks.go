@@ -2,6 +2,7 @@ package runcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -117,11 +118,12 @@ func (r *retry) checkScripts(ctx context.Context) error {
 			continue
 		}
 		report := r.CheckScripts(o)
-		err := refuseScript(r.session.Cmd, report.Refusal)
+		args := dispatch.Convert[string](o.Job.Args)
+		err := refuseScript(r.session.Cmd, errors.Join(report.Refusal, submit.CheckUnlabelled(o.Request.Question, args, report.Daemons)))
 		isAccepted := slices.Equal(report.Selections, accepted) && reflect.DeepEqual(o.Request.Question, question)
 		if err == nil && !isAccepted {
 			question, accepted = o.Request.Question, report.Selections
-			err = checkSelections(ctx, r.session, r.flags, question, dispatch.Convert[string](o.Job.Args), accepted)
+			err = checkSelections(ctx, r.session, r.flags, question, args, accepted)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot retry job %s: %w", o.RetryOf, err)

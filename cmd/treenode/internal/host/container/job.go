@@ -20,6 +20,9 @@ type Job struct {
 	Report func(text string)
 	// IsShuttingDown reports whether the machine is shutting down.
 	IsShuttingDown func() bool
+	// HoldsLicence is set if the claim has a class for which IsLicence is true. Not even a script that succeeds may then leave a
+	// container behind. Other jobs save that call of docker.
+	HoldsLicence bool
 }
 
 // Run calls run, which must behave like process.Supervisor.Run. It returns once the job's containers have ended too.
@@ -40,7 +43,7 @@ func (j Job) Run(c process.Command, control process.Control, run func(process.Co
 		if process.Getenv(c.Env, process.PartVariable) != "" { // a script may run a container; only jobs with --requeue query systemd
 			j.noteShutdown(&result)
 		}
-		if err == nil && (result.Code != 0 || result.Terminated || result.LeftAfter > 0) {
+		if err == nil && (j.HoldsLicence || result.Code != 0 || result.Terminated || result.LeftAfter > 0) {
 			kill.shorten(c.Grace)
 			j.stopAfterScript(c.Env, &kill)
 		}
@@ -87,9 +90,8 @@ func (j Job) groupOf(args, env []string) (*group, bool) {
 // stopAfterScript stops the containers to which a script has given the job's label. Most jobs have none, so it asks only a
 // local daemon that the user may use. It does not wait for a daemon that is down.
 func (j Job) stopAfterScript(env []string, kill *deadline) {
-	host := cmp.Or(process.Getenv(env, "DOCKER_HOST"), defaultHost)
-	socket, isLocal := strings.CutPrefix(host, "unix://")
-	if !isLocal || unix.Access(socket, unix.W_OK) != nil {
+	host := localDaemon(env)
+	if host == "" {
 		return
 	}
 	containers, found := j.groupOf([]string{"docker", "--host", host}, env)
@@ -99,6 +101,15 @@ func (j Job) stopAfterScript(env []string, kill *deadline) {
 	if left, err := containers.unfinished(); err == nil && len(left) > 0 {
 		containers.stop(kill)
 	}
+}
+
+// localDaemon returns the address of the job's daemon if that is local and the user may use it, and otherwise "".
+func localDaemon(env []string) string {
+	host := cmp.Or(process.Getenv(env, "DOCKER_HOST"), defaultHost)
+	if socket, isLocal := strings.CutPrefix(host, "unix://"); !isLocal || unix.Access(socket, unix.W_OK) != nil {
+		return ""
+	}
+	return host
 }
 
 // observe passes stops on until done is closed, and applies their grace periods to a deadline. The returned channel is buffered

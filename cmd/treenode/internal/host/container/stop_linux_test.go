@@ -59,6 +59,7 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 		command string
 		states  map[string]string
 		result  process.Result
+		licence bool
 		stops   []time.Duration // their grace periods
 		want    []string        // sorted
 		takes   time.Duration
@@ -68,6 +69,7 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 			want: []string{"SIGKILL slow", "SIGTERM slow", "SIGTERM unlucky", "new"}, takes: grace + pollInterval,
 		},
 		"a lost claim":        {command: "docker run img", states: running, stops: []time.Duration{time.Minute, 0, time.Hour}, want: []string{"SIGKILL a"}, takes: pollInterval},
+		"a licence":           {command: "sh", states: running, licence: true, want: []string{"SIGTERM a"}, takes: pollInterval},
 		"a script that fails": {command: "sh", states: running, result: process.Result{Code: 1}, want: []string{"SIGTERM a"}, takes: pollInterval},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -83,7 +85,7 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 				}
 				return test.result, nil
 			}
-			job := Job{Show: func([]string) {}, Report: func(string) {}}
+			job := Job{Show: func([]string) {}, Report: func(string) {}, HoldsLicence: test.licence}
 			_, err := job.Run(process.Command{Args: strings.Fields(test.command), Env: env, Grace: grace}, process.Control{Stops: stops}, run)
 			noError(t, err)
 			log, _ := os.ReadFile(filepath.Join(dir, "log"))

@@ -78,10 +78,10 @@ func (s *shell) certain(at place, w *syntax.Word) string {
 }
 
 func (s *shell) certainExpansion(at place, p *syntax.ParamExp) string {
-	if p.Excl || p.Length || p.Index != nil || p.Slice != nil || p.Repl != nil {
+	value, isSet := s.certainVariable(at, nameOf(p))
+	if p.Excl || p.Length || (p.Index != nil && value != counted) || p.Slice != nil || p.Repl != nil {
 		return unknown
 	}
-	value, isSet := s.certainVariable(at, nameOf(p))
 	if p.Exp == nil {
 		return value
 	}

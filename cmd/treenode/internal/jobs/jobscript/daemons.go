@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
-	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file recognizes commands that have a daemon do their work. That work is no descendant of the command,
@@ -19,9 +18,6 @@ import (
 
 // tmuxDialTimeout limits the look for a tmux server.
 const tmuxDialTimeout = time.Second
-
-// allGPUs matches the options that give a container all GPUs.
-var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
 
 var dockerWarning = []string{
 	`warning: the container starts outside this job. It is not limited to the claimed GPUs, and can outlive the claim. ` +
@@ -38,6 +34,8 @@ var tmuxWarning = []string{
 
 // Daemons are the daemons to which a job may leave its work.
 type Daemons struct {
+	// Unlabelled is the place of a "docker run" whose container neither treenode nor a trap would stop, or "".
+	Unlabelled   string
 	hasContainer bool
 	// tmux has the arguments of each call of tmux.
 	tmux [][]string
@@ -62,7 +60,13 @@ func (c *checker) noteDaemon(at place, args []string) {
 	inv, d := unwrap(args), &c.report.Daemons
 	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
 	case "docker", "nvidia-docker", "podman":
-		d.hasContainer = d.hasContainer || (startsContainer(rest) && !followsRecipe(rest))
+		call := container.CallOf(inv.args)
+		d.hasContainer = d.hasContainer || (call.Starts && !call.FollowsRecipe && !slices.Contains(rest, ownProgram))
+		if call.Stops && at.inTrap {
+			d.Unlabelled = ""
+		} else if call.MayOutlive(at.inSudo, c.job.Env) && !at.isDoubtful {
+			d.Unlabelled = cmp.Or(d.Unlabelled, at.String())
+		}
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
 			c.containerGPUs(at, container.GPURequestOf(inv.args, unknown))
 		}
@@ -80,11 +84,12 @@ func (c *checker) noteDaemon(at place, args []string) {
 		command = slices.Concat([]string{"env"}, command)
 		other := newChecker(Job{Args: command, Dir: c.job.Dir, Env: c.job.Env})
 		other.scripts, other.readsGPUs = c.scripts, c.readsGPUs
-		at.isNested = true
+		other.report.Daemons = Daemons{Unlabelled: d.Unlabelled, hasContainer: d.hasContainer}
+		at.isNested, at.inSudo = true, true
 		other.command(at, command)
 		other.noteDaemon(at, command)
 		c.scripts = other.scripts
-		d.hasContainer = d.hasContainer || other.report.Daemons.hasContainer
+		d.Unlabelled, d.hasContainer = other.report.Daemons.Unlabelled, other.report.Daemons.hasContainer
 		for _, selection := range other.report.Selections {
 			c.addSelection(selection)
 		}
@@ -95,13 +100,6 @@ func (c *checker) noteDaemon(at place, args []string) {
 
 func isOwnProgram(arg string) bool {
 	return arg == ownProgram || strings.HasSuffix(arg, "bin/"+ownProgram)
-}
-
-// followsRecipe reports whether a container has the job's label and does not ask for all GPUs, or runs treenode to make its own claim.
-func followsRecipe(args []string) bool {
-	line := strings.Join(args, " ")
-	hasLabel := strings.Contains(line, container.Label+"=")
-	return (hasLabel && !allGPUs.MatchString(line)) || slices.Contains(args, ownProgram)
 }
 
 // splitOptions splits arguments before the first one that is no option. withValue names the options that take a
@@ -120,15 +118,6 @@ func splitOptions(args []string, withValue ...string) (values map[string]string,
 		}
 	}
 	return values, args
-}
-
-// startsContainer reports whether the arguments of docker start work in a container.
-func startsContainer(args []string) bool {
-	_, args = splitOptions(args, "-c", "--context", "--config", "-H", "--host", "-l", "--log-level")
-	if len(args) > 0 && (args[0] == "container" || args[0] == "compose") {
-		_, args = splitOptions(args[1:], "-f", "--file", "-p", "--project-name", "--env-file", "--profile")
-	}
-	return len(args) > 0 && slices.Contains([]string{"run", "exec", "start", "up"}, args[0])
 }
 
 // usesRunningTmux reports whether the arguments of tmux make a session or a window in a server that runs.

@@ -151,6 +151,10 @@ func (s *shell) assign(at place, a *syntax.Assign, exported bool) {
 		if a.Append || a.Array != nil || a.Index != nil {
 			certain = unknown
 		}
+		isOther := func(e *syntax.ArrayElem) bool { return !isCounted(s.certain(at, e.Value)) }
+		if !a.Append && a.Array != nil && len(a.Array.Elems) > 0 && !slices.ContainsFunc(a.Array.Elems, isOther) {
+			certain = counted
+		}
 		if a.Append { // the value keeps any gap that it has
 			s.assigned[name] = true
 		} else {

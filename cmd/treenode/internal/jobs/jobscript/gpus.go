@@ -1,6 +1,7 @@
 package jobscript
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,8 +31,13 @@ var (
 	// gpuStatement matches a whole statement of Python, Julia, Perl, Ruby, R or csh that sets a selector, with its value.
 	gpuStatement = lazyregexp.New(`^\s*(?:import os;\s*)?(?:(?:os\.)?environ\[|\$?ENV[\[{]|Sys\.setenv\(|os\.putenv\(|setenv )\s*["']?(` +
 		gpuVariable + `|` + amdVariable + `)["']?(?:[\]}]?\s*=|,|\s)\s*([^=\s#][^#\n]*)`)
-	// gpuList matches the start of a value that is written out.
-	gpuList = lazyregexp.New(`^(["'](\d[\d, ]*|(GPU|MIG)-[^"']*)["']|\d[\d,]*)[\s;)]*($|;)`)
+	// gpuList matches the start of a value that is written out, or that Python counts from 0, as a remainder or a whole range.
+	gpuList = lazyregexp.New(`^(["'](\d[\d, ]*|(GPU|MIG)-[^"']*)["']|\d[\d,]*|str\([\w.]+ *% *[\w.()]+|` +
+		`["'],["']\.join\(\[?(str\(\w+\) for \w+ in |map\(str, *)range\([\w.()]+\]?)[\s;)]*($|;)`)
+	// harmlessValue matches a value that may be made from the job's own, or may hide all GPUs.
+	harmlessValue = lazyregexp.New(`_VISIBLE_DEVICES|""|''|(^|[^\w)\]])-1`)
+	// configuredGPUs matches a list of GPUs in Accelerate's configuration, which is in YAML or JSON.
+	configuredGPUs = lazyregexp.New(`(?m)^(gpu_ids|\s*"gpu_ids"): *["']?\d`)
 	// unconditionalBlock matches the first line of a block of Python that runs whenever its script does.
 	unconditionalBlock = lazyregexp.New(`^\s*(if __name__\s*==|def main\(|try:|with |for )`)
 )
@@ -86,18 +92,24 @@ func (c *checker) changeGPUs(at place, name string, isCertain bool) {
 	}
 }
 
-// launcherGPUs follows the gpuOptions of a launcher. Those after its script are the script's own.
+// launcherGPUs follows the gpuOptions of a launcher, and Accelerate's configuration. The options after its script are the script's own.
 func (c *checker) launcherGPUs(at place, args []string) {
+	config, usesConfig := "", slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, "launch") })
 	program, args := launcherOf(args)
 	options, ok := gpuOptions[program]
 	for i := 0; ok && i+1 < len(args) && !isPythonFile(args[i]); i++ {
 		option, value, hasValue := strings.Cut(args[i], "=")
-		switch takesNone := isListed("-m --module --no_python --no-python", option); {
-		case !strings.HasPrefix(option, "-") && !slices.ContainsFunc(args[i:], isPythonFile) && option != "launch":
-			return
-		case strings.HasPrefix(option, "-") && !hasValue && !takesNone && !strings.HasPrefix(args[i+1], "-") && !isPythonFile(args[i+1]):
+		if !strings.HasPrefix(option, "-") && !slices.ContainsFunc(args[i:], isPythonFile) && option != "launch" {
+			break
+		}
+		takesNone := isListed("-m --module --no_python --no-python", option)
+		if strings.HasPrefix(option, "-") && !hasValue && !takesNone && !strings.HasPrefix(args[i+1], "-") && !isPythonFile(args[i+1]) {
 			i++
 			value = args[i]
+		}
+		usesConfig = usesConfig && !isListed(options.lists+" --cpu", option) && !strings.Contains(option, unknown)
+		if strings.HasPrefix(option, "--config") {
+			config = value
 		}
 		selects := isListed(options.counts, option) || (isListed(options.lists, option) && !c.mayBeOwn(value)) ||
 			(isListed(options.files, option) && exists(c.resolve(value)))
@@ -107,6 +119,13 @@ func (c *checker) launcherGPUs(at place, args []string) {
 			c.changeGPUs(at, gpuVariable, isListed(options.counts, option) || isChosen(at, value))
 		}
 	}
+	if usesConfig && program == "accelerate" {
+		home := cmp.Or(c.values["HF_HOME"], c.env["HF_HOME"], cmp.Or(c.env["XDG_CACHE_HOME"], c.env["HOME"]+"/.cache")+"/huggingface")
+		if config = cmp.Or(config, home+"/accelerate/default_config.yaml"); configuredGPUs.Match(c.read(config)) {
+			at.name += " (gpu_ids in " + config + ")"
+			c.changeGPUs(at, gpuVariable, !c.readsGPUs) // the script may write its own GPUs into the file
+		}
+	}
 }
 
 // mayBeOwn reports whether a value is, or may be, made from the job's own GPUs.
@@ -114,7 +133,7 @@ func (c *checker) mayBeOwn(value string) bool {
 	return strings.Contains(value, ownGPUs) || (c.readsGPUs && strings.Contains(value, unknown) && !strings.Contains(value, counted))
 }
 
-// isCounted reports whether the first value of a loop is a number, or a range of numbers.
+// isCounted reports whether the first value of a loop or of an array is a number, or a range of numbers.
 func isCounted(value string) bool {
 	return value == counted || strings.IndexAny(value, "{0123456789") == 0
 }
@@ -196,8 +215,7 @@ func (c *checker) gpuStatements(at place, text []byte, args []string) {
 		if match := gpuStatement.FindStringSubmatch(line); match == nil {
 			readsGPUs = readsGPUs || (strings.Contains(code, "_VISIBLE_DEVICES") && !printCall.MatchString(code))
 		} else if value := match[2]; !slices.ContainsFunc(blocks, func(b block) bool { return b.isConditional }) {
-			isHarmless := slices.ContainsFunc([]string{"_VISIBLE_DEVICES", `""`, `''`, "-1"}, func(part string) bool { return strings.Contains(value, part) })
-			isComputed := !isHarmless && !readsGPUs && !mayHide
+			isComputed := !harmlessValue.MatchString(value) && !readsGPUs && !mayHide
 			if gpuList.MatchString(value) || (isComputed && at.certainty == always) {
 				c.changeGPUs(at, match[1], true)
 			}

@@ -1,6 +1,8 @@
 package jobscript
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +25,8 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			`own=(${CVD//,/ }); for i in "${!own[@]}"; do bash on.sh $i; done`, "n=$(count $CVD); g=$((RANDOM % n)); CVD=$g a",
 			"own=(${CVD//,/ }); CVD=$((RANDOM % ${#own[@]})) a", "n=$(count $CVD); export CVD=$(seq -s, 0 $n)",
 			"n=$(count $CVD); f() { local g=${1:-0}; CVD=$g a; }; for i in {0..3}; do f $i; done",
+			"n=$(count $CVD); a=(0 1); for i in 0 1; do CVD=$((a[i])) a; done", "n=$(count $CVD); a=({0..3}); g=${a[$1]}; CVD=$g a",
+			`n=$(count $CVD); a=("0,1" "2,3"); for g in "${a[@]}"; do CVD=$g a; done`,
 			"deepspeed --num_gpus=1 a.py", "deepspeed --master_port 1 --include localhost:0 a.py", "deepspeed --no_local_rank -e localhost:1 a.py", "ds $more -i localhost:$1 a.py",
 			"deepspeed --num_gpus $(count $CVD) --module a", `o="--num_gpus 2"; deepspeed $o a.py`, `c="deepspeed --num_gpus 2 a.py"; eval $c`, "deepspeed --hostfile env.sh a.py",
 			"accelerate launch --multi_gpu --gpu_ids 0,1 a.py", "conda run -n e python -m accelerate.commands.launch --gpu-ids=1 -m a",
@@ -51,6 +55,8 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"(( DEBUG )) && set -x; if (( DEBUG )); then export CVD=0; fi", "(( $GIVEN > 3 )) && export CVD=0", "CVD=0 echo start",
 			"own=(${CVD//,/ }); for i in $(seq 0 1); do CVD=${own[$((i % 2))]} a; g=$(echo $CVD | cut -d, -f$i); CVD=$g a; done",
 			`set -- ${CVD//,/ }; for i in $(seq $#); do CVD=${!i} a & done; wait`, "own=(${CVD//,/ }); for i in 0 1; do CVD=$((own[i])) a; done",
+			`a=(0 1); IFS=, read -ra a <<<"$CVD"; CVD=$((a[0])) a`, "a=(); for g in ${CVD//,/ }; do a+=($g); done; CVD=${a[0]} a", "a=(0 0); a[0]=$CVD; CVD=${a[0]} a",
+			"if probe; then a=(${CVD//,/ }); else a=(0 1); fi; CVD=${a[0]} a", "own=(${CVD//,/ }); order=(1 0); CVD=$((own[order[0]])) a; CVD=${own[${order[1]}]} a",
 			"for g in ${CVD//,/ }; do port=$((9000 + g)); CVD=$g a; done", "own=(${CVD//,/ }); f() { CVD=$2 a $1; }; for i in 0 1; do f $i ${own[i]}; done",
 			"deepspeed a.py --num_gpus 1", "deepspeed --module a --num_gpus 1", "deepspeed $script -e 5", "deepspeed --num_gpus -1 --num_nodes 1 --hostfile none a.py",
 			"deepspeed --include localhost:${CVD:-0} a.py", "accelerate launch --gpu_ids all a.py --gpu_ids 0", "accelerate launch --gpu_ids=$CVD a.py", "python a.py -m deepspeed -i 1",
@@ -58,6 +64,28 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 	} {
 		for _, script := range scripts {
 			expect(t, Job{Args: []string{"bash"}, Script: []byte(expandGPUs(script)), Env: []string{"GIVEN=3", gpuVariable + "=5"}}, want)
+		}
+	}
+}
+
+func TestAccelerateConfigurationThatSelectsGPUs(t *testing.T) {
+	inHome(t, map[string]string{"two.yaml": "debug: false\ngpu_ids: 0,1\n", "one.json": "{\n  \"gpu_ids\": \"1\"\n}", "all.yaml": "# gpu_ids: 0\ngpu_ids: all\n"})
+	const dir = ".cache/huggingface/accelerate"
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/default_config.yaml", []byte("gpu_ids: '0'\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for want, scripts := range map[string][]string{
+		"selects: (gpu_ids in two.yaml)": {"accelerate launch --config_file two.yaml a.py", "c=two.yaml; accelerate-launch --config-file=$c -m a b"},
+		"selects: (gpu_ids in one.json)": {"python -m accelerate.commands.launch --config_file one.json a.py"},
+		"selects: default_config.yaml":   {"accelerate launch a.py", "accelerate launch a.py --config_file all.yaml"},
+		"warning: changes":               {`sed -i "s/0,1/$CVD/" two.yaml; accelerate launch --config_file two.yaml a.py`},
+		"": {
+			"accelerate launch --config_file all.yaml a.py --config_file two.yaml", "accelerate launch --gpu_ids all --config_file two.yaml a.py", "accelerate env",
+			"accelerate launch --config_file $(pick) a.py", "accelerate launch $(options) a.py", "accelerate launch --cpu a.py", "export HF_HOME=hf; accelerate launch a.py",
+		},
+	} {
+		for _, script := range scripts {
+			expect(t, Job{Args: []string{"bash"}, Script: []byte(expandGPUs(script)), Env: []string{"HOME=" + os.Getenv("HOME")}}, want)
 		}
 	}
 }
@@ -107,10 +135,15 @@ func TestPythonScriptThatSelectsGPUs(t *testing.T) {
 	for want, scripts := range map[string][]string{
 		"selects: changes": {
 			`os.environ["CVD"] = "0, 1" # mine`, "if __name__ == '__main__':\n    os.environ['CVD'] = args.gpu", "def main():\n  if a:\n    b()\n  os.environ['CVD']='1'",
+			"os.environ['CVD'] = str(n-1)", "own = os.environ['CVD']\nos.environ['CVD'] = str(rank % len(own))",
+			"n = count(os.environ['CVD'])\nos.environ['CVD'] = ','.join(map(str, range(n)))",
+			"n = count(os.environ['CVD'])\nos.environ['CVD'] = ','.join([str(i) for i in range(n)])",
 		},
 		"warning: changes": {
 			"if args.gpu:\n    os.environ['CVD'] = args.gpu", "def worker(n):\n    os.environ['CVD'] = str(n)", "'''Run:\nos.environ['CVD'] = '0'\n'''",
 			"own = os.environ['CVD'].split(',')\nos.environ['CVD'] = own[rank]", `os.system("CVD=0 a")`,
+			"own = os.environ['CVD']\nos.environ['CVD'] = str(own[rank % n])", "own = os.environ['CVD']\nos.environ['CVD'] = ','.join(own[i] for i in range(n))",
+			"own = os.environ['CVD']\nos.environ['CVD'] = ','.join(str(i) for i in range(8) if str(i) in own)", "os.environ['CVD'] = str(-1)",
 		},
 		"": {`os.environ["CVD"] = ""`, `os.environ["CVD"] = "-1"`, `os.environ.setdefault("CVD", "0")`},
 	} {

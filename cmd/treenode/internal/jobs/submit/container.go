@@ -2,11 +2,15 @@ package submit
 
 import (
 	"context"
+	"fmt"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/devicelock"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/dispatch"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -28,6 +32,27 @@ func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
 		return nil, err
 	}
 	return command, nil
+}
+
+// CheckUnlabelled refuses a job whose licence or id could be given out again while a container of its script still uses it.
+func CheckUnlabelled(q wire.Question, args []string, daemons jobscript.Daemons) error {
+	if command, err := container.Parse(args); command != nil || err != nil || daemons.Unlabelled == "" || !asksForLicence(q) {
+		return nil //nolint:nilerr // the job's own "docker run" gets the label, and has its own checks
+	}
+	return fmt.Errorf(`%s starts a container that treenode could not stop, so the job's licence or id could be given out again while the container runs. `+
+		`Make "docker run" itself the job's command, or call it in a script without sudo, and with --label "%s=$TREENODE_CONSUMER"`, daemons.Unlabelled, container.Label)
+}
+
+func asksForLicence(q wire.Question) bool {
+	query, _ := url.ParseQuery(q.Query) // the cluster rejects an invalid query
+	for key := range query {
+		for amount := range strings.SplitSeq(query.Get(key), ",") {
+			if class, _, _ := strings.Cut(amount, ":"); strings.HasPrefix(key, "resources") && container.IsLicence(class) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(q.Groups, func(g wire.Group) bool { return len(g.IDs) > 0 || container.HasLicence(g.Resources) })
 }
 
 // ImageFinder returns a Caller.ImageOf that asks this machine's Docker.

@@ -1,0 +1,44 @@
+package submit
+
+import (
+	"testing"
+
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
+	"github.com/treenode/treenode/transport/wire"
+)
+
+func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
+	const label = ` --label "treenode.claim=$TREENODE_CONSUMER" `
+	asking := func(class string) wire.Question {
+		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, class: 1}}}}
+	}
+	licence, dir := asking("CUSTOM_LICENCE"), t.TempDir()
+	check := func(q wire.Question, isRefused bool, args ...string) {
+		t.Helper()
+		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=unix://" + dir + "/missing"}})
+		if err := CheckUnlabelled(q, args, report.Daemons); (err != nil) != isRefused {
+			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
+		}
+	}
+	for script, isRefused := range map[string]bool{
+		"docker run --rm x":                    true,
+		"docker run --name c x; docker rm c":   true,
+		"sudo docker run" + label + "x":        true,
+		"docker run x; sudo true":              true,
+		"docker run" + label + "x":             false,
+		"docker run --label-file labels x":     false,
+		"podman run x; docker build -t run .":  false,
+		`[ -z "$DEBUG" ] || docker run x bash`: false,
+
+		"end() { sudo docker rm -f c; }; trap end EXIT; sudo docker run -d --name c x; work": false,
+	} {
+		check(licence, isRefused, "bash", "-c", script)
+	}
+	check(licence, false, "docker", "run", "x")
+	check(licence, true, "sudo", "docker", "run", "x")
+	check(asking("PGPU"), false, "env", "docker", "run", "x")
+	check(wire.Question{Query: "resources=VCPU:1&required=CUSTOM_FAST"}, false, "env", "docker", "run", "x")
+	for _, q := range []wire.Question{licence, {Query: "resources1=VCPU:1,CUSTOM_PORT:1"}, {Groups: []wire.Group{{IDs: map[string][]string{"CUSTOM_PORT": {"80"}}}}}} {
+		check(q, true, "env", "A=1", "docker", "run", "x")
+	}
+}
