@@ -72,7 +72,52 @@ func TestSearchOffersNoMoreIDsThanAClaimCanHave(t *testing.T) {
 	}
 }
 
-// BenchmarkExplainAmongSharedPools measures the explanation for a class that none of many different pools has.
+// Each pool is a machine, which all the others serve.
+func TestMachineLoadsFewOfManyDifferentPools(t *testing.T) {
+	const pools, maxNodes = 300, 20
+	for name, parentOf := range map[string]func(int) string{"roots": func(int) string { return "" }, "children": func(i int) string { return fmt.Sprint("net", i) }} {
+		var w world
+		for i := range pools {
+			addresses := []testInventory{{class: anAddress.Class, total: int64(10 + i), used: int64(i % 7)}}
+			w = append(w, &testProvider{name: fmt.Sprint("net", i)})
+			w = w.addLike(&testProvider{inventories: addresses, traits: []string{sharingTrait}, aggregates: []int{0}}, parentOf(i), 1)
+		}
+		for _, suffix := range []string{"", "_1"} {
+			r := onMachine(newGroup(suffix, Resource{anAddress.Class, 1000}))
+			e, err := newMachineExplainer(w.state(t), &r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for top := range e.all() {
+				if e.examineMachine(top); len(e.view.nodes) > maxNodes {
+					t.Fatalf("%s, group %q: got %d nodes for %s, want at most %d", name, suffix, len(e.view.nodes), top.Name(), maxNodes)
+				}
+			}
+		}
+	}
+}
+
+// A count among many hosts and pools takes a fixed number of steps for each, whichever runs out first.
+func TestFitAmongManyPools(t *testing.T) {
+	const size, stepsEach = 600, 40
+	for cpus, want := range map[int64]Fitting{
+		2: {Times: 2 * size, Exact: true, Trees: size, Ends: "VCPU"},
+		8: {Times: 3 * size, Exact: true, Trees: 3 * size / 8, Ends: anAddress.Class},
+	} {
+		w := world{}.addLike(&testProvider{inventories: []testInventory{{class: "VCPU", total: cpus}}, traits: []string{computeNodeTrait}, aggregates: []int{0}}, "", size)
+		for i := range int64(size) {
+			addresses := []testInventory{{class: anAddress.Class, total: 2 + i%3}}
+			w = w.addLike(&testProvider{inventories: addresses, traits: []string{sharingTrait}, aggregates: []int{0}}, "", 1)
+		}
+		r := onMachine(newGroup("", Resource{"VCPU", 1}, anAddress))
+		r.MaxSteps = stepsEach * size
+		if got, err := Fit(w.state(t), &r); err != nil || *got != want {
+			t.Errorf("%d CPUs: got %+v, %v; want %+v within %d steps", cpus, got, err, want, r.MaxSteps)
+		}
+	}
+}
+
+// BenchmarkExplainAmongSharedPools measures the explanation for more than any of many different pools has.
 func BenchmarkExplainAmongSharedPools(b *testing.B) {
 	for _, n := range []uint32{400, 4000} {
 		var pools [][]tree.InventoryOf
@@ -81,7 +126,7 @@ func BenchmarkExplainAmongSharedPools(b *testing.B) {
 		}
 		s := sharedPoolsOf(b, pools...)
 		for name, rules := range map[string]Rules{"machine": OneMachine, "placement": PerClass} {
-			r := &Request{Groups: []Group{{Resources: []Resource{{Class: "DISK_GB", Amount: 1}, {Class: "IPV4_ADDRESS", Amount: 1}}}}, Rules: rules, Nested: true}
+			r := &Request{Groups: []Group{{Resources: []Resource{{Class: "IPV4_ADDRESS", Amount: 5000}}}}, Rules: rules, Nested: true}
 			b.Run(fmt.Sprintf("%s/pools=%d", name, n), func(b *testing.B) {
 				for b.Loop() {
 					if _, err := Explain(s, r); err != nil {

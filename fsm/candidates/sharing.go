@@ -92,23 +92,19 @@ func (p *plan) addSharing(s sharingProvider) {
 	if p.sharedBy == nil {
 		p.sharedBy = make(map[tree.UUID][]int32)
 	}
-	addToAggregates(p.sharedBy, s.provider, index)
-}
-
-func addToAggregates(sharedBy map[tree.UUID][]int32, provider tree.Provider, index int32) {
-	provider.EachAggregate(func(a tree.UUID) bool {
-		sharedBy[a] = append(sharedBy[a], index)
+	s.provider.EachAggregate(func(a tree.UUID) bool {
+		p.sharedBy[a] = append(p.sharedBy[a], index)
 		return true
 	})
 }
 
 // sharedWith returns the sharing providers that are in an aggregate with any of the
 // members, in order. It reuses the memory of buf.
-func sharedWith(members []tree.Provider, sharedBy map[tree.UUID][]int32, buf []int32) []int32 {
+func sharedWith(members []tree.Provider, sharedIn func(aggregate tree.UUID) []int32, buf []int32) []int32 {
 	all, added := buf[:0], map[tree.UUID]bool{}
 	for _, m := range members {
 		m.EachAggregate(func(a tree.UUID) bool {
-			if shared := sharedBy[a]; shared != nil && !added[a] {
+			if shared := sharedIn(a); shared != nil && !added[a] {
 				all, added[a] = append(all, shared...), true
 			}
 			return true

@@ -166,6 +166,49 @@ func randomPackingCase(rng *rand.Rand) wideCase {
 	}}
 }
 
+// randomPoolsCase has shared pools of different sizes and use, and machines that they serve. A pool may be part of a machine.
+func randomPoolsCase(rng *rand.Rand) wideCase {
+	classes := []string{"IPV4_ADDRESS", "DISK_GB", "CUSTOM_SEAT"}
+	some := func(chance int, traits ...string) []string {
+		return slices.DeleteFunc(traits, func(string) bool { return rng.IntN(chance) > 0 })
+	}
+	w := world{{name: "net"}}
+	for i := range 3 {
+		host, cpus := fmt.Sprint("h", i), []testInventory{{class: "VCPU", total: 8, used: rng.Int64N(9)}}
+		w = append(w, &testProvider{name: host, aggregates: []int{i % 2}, traits: some(2, computeNodeTrait, "CUSTOM_A", "CUSTOM_B")},
+			&testProvider{name: host + ".numa", parent: host, inventories: cpus})
+	}
+	parents, largest := oneOf(rng, []string{""}, []string{"net"}, []string{"", "net", "h0", "h0", "h0", "h1.numa"}), oneOf[int64](rng, 2, 12, 40)
+	for range 30 + rng.IntN(90) {
+		pool := &testProvider{traits: append(some(8, "CUSTOM_A"), sharingTrait), aggregates: oneOf(rng, []int{0}, []int{0}, []int{0, 1}), cordoned: rng.IntN(20) == 0}
+		for _, class := range classes[:oneOf(rng, 1, 2, 2, 2, 3)] {
+			total := 1 + rng.Int64N(largest)
+			pool.inventories = append(pool.inventories, testInventory{class: class, total: total, used: rng.Int64N(total + 1)})
+		}
+		if first := &pool.inventories[0]; rng.IntN(15) == 0 && first.total > 1 {
+			first.step, first.used = 2, first.used/2*2
+		}
+		w = w.addLike(pool, oneOf(rng, parents...), 1)
+	}
+	return wideCase{w, func() *Request {
+		r := &Request{Nested: true, Rules: OneMachine, Prefer: oneOf(rng, Any, Any, Pack, Spread)}
+		for _, suffix := range oneOf(rng, []string{""}, []string{""}, []string{"", "_1"}, []string{"_1"}, []string{"", "_1", "_2"}) {
+			g := Group{Suffix: suffix, Required: oneOf(rng, nil, nil, [][]string{{"CUSTOM_A"}}, [][]string{{"CUSTOM_A", "CUSTOM_B"}})}
+			for _, class := range classes[:oneOf(rng, 1, 1, 2, 3)] {
+				g.Resources = append(g.Resources, Resource{class, 1 + rng.Int64N(oneOf(rng, 2, largest, 2*largest))})
+			}
+			if suffix == "" && rng.IntN(2) == 0 {
+				g.Resources = append(g.Resources, Resource{"VCPU", 2})
+			}
+			r.Groups = append(r.Groups, g)
+		}
+		if len(r.Groups) > 2 {
+			r.Policy = oneOf(rng, None, Isolate)
+		}
+		return r
+	}}
+}
+
 // randomChange returns an operation that makes some twins differ, or alike again. The
 // state may reject it.
 func randomChange(rng *rand.Rand, w world, claims []tree.UUID) tree.Op {

@@ -1,0 +1,85 @@
+package candidates
+
+import (
+	"slices"
+
+	"github.com/treenode/treenode/fsm/tree"
+)
+
+// This file counts claims on machines that many pools serve, without loading all pools for each machine.
+
+// sparePools is how many pools may run short before a count selects its pools again. Until then, enough of each kind remain.
+const sparePools = 16
+
+// hasManyPools reports whether it pays to omit pools from a count.
+func (v *machineView) hasManyPools() bool {
+	for _, pools := range v.sharedBy { //lint:sorted any one suffices
+		if len(pools) > minWindowed {
+			return v.toDecide.shared != 0
+		}
+	}
+	return false
+}
+
+// enterWithFewPools is enter if there are many pools. It loads them all only if the first few would limit the machine's claims.
+func (f *machineFiller) enterWithFewPools(top tree.Provider) bool {
+	v := f.view
+	f.omit = omission{shared: firstWithSpares}
+	if !v.enter(top, f.omit) {
+		return false
+	}
+	bounds, _ := v.upperBounds()
+	times, limitedByPools, poolsHaveTraits := slices.Min(bounds), false, false
+	for nodeIdx := v.to; int(nodeIdx) < len(v.nodes); nodeIdx++ {
+		for c, bound := range bounds {
+			limitedByPools = limitedByPools || (bound == times && v.supplyOf(nodeIdx, int32(c)).present)
+		}
+		poolsHaveTraits = poolsHaveTraits || slices.ContainsFunc(v.requirementTests, func(test int32) bool { return v.passed(nodeIdx, test) })
+	}
+	fits := times > 0 && v.satisfiable()
+	// A machine that reaches a limit of its own has lost nothing by the claims of others on its pools.
+	hasOwnLimit := !limitedByPools && !poolsHaveTraits && (fits || times == 0)
+	f.contended = f.contended || (!hasOwnLimit && len(v.taken) > 0) || v.anyTaken(v.nodes[:v.to])
+	if limitedByPools && fits {
+		f.omit = omission{}
+		v.enter(top, f.omit)
+	}
+	f.roomsBefore = append(f.roomsBefore[:0], v.nodeRooms...)
+	return true
+}
+
+// replaceShortPools must follow the claims on a machine of enterWithFewPools.
+func (f *machineFiller) replaceShortPools() {
+	v := f.view
+	for i, n := range v.nodes {
+		if !n.provider.HasTraitNumber(v.sharingTrait) {
+			continue
+		}
+		v.loadRooms(n.provider, v.rooms)
+		for c, wanted := range v.wanted {
+			if v.rooms[c].Free < min(wanted, f.roomsBefore[i*len(v.classes)+c].Free) {
+				f.shortPools++
+			}
+		}
+	}
+	if f.shortPools > sparePools {
+		f.shortPools = 0
+		clear(v.fewShared)
+	}
+}
+
+// isAnyClassUsedUp reports whether all providers together have too little of some class left for another claim.
+func (v *machineView) isAnyClassUsedUp() bool {
+	for c, lacking := range v.wanted {
+		for p := range v.state.ProvidersWithClass(v.classes[c].name, 0) {
+			v.loadRooms(p, v.rooms)
+			if lacking -= max(0, v.rooms[c].Free); lacking <= 0 {
+				break
+			}
+		}
+		if lacking > 0 {
+			return true
+		}
+	}
+	return false
+}
