@@ -19,13 +19,13 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/scripts/stage"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
-	// A feature runs up to growthRuns times, until it has used growthBudget of CPU time. The cheapest run counts,
-	// because garbage collection and the node's other work only add to a run.
-	growthRuns   = 3
-	growthBudget = 20 * time.Millisecond
+	// growthCalls is how often a feature runs at each size. The cheapest call counts, because garbage collection and
+	// the node's other work only add to a call.
+	growthCalls = 3
 	// growthTimeout is above the node's limit for a request, so that the node's own error is reported.
 	growthTimeout = 30 * time.Second
 )
@@ -45,7 +45,7 @@ func (r *growthRow) ratio() float64 { return float64(r.cost[1]) / float64(r.cost
 // measureGrowth prints every row, the greatest ratio first. It fails afterwards if a feature has failed.
 func measureGrowth(ctx context.Context, w workload) error {
 	size := cmp.Or(w.providers, 10_000)
-	rows, failed := growthRows(ctx, w, size/10, size)
+	rows, failed := growthRows(ctx, w, growthCalls, size/10, size)
 	if failed != nil {
 		return failed
 	}
@@ -61,7 +61,7 @@ func measureGrowth(ctx context.Context, w workload) error {
 }
 
 // growthRows measures the rows that w.words select, at one or two sizes.
-func growthRows(ctx context.Context, w workload, sizes ...int) ([]*growthRow, error) {
+func growthRows(ctx context.Context, w workload, calls int, sizes ...int) ([]*growthRow, error) {
 	var all []*growthRow
 	for _, s := range shapes {
 		rows := selectRows(s, w.words)
@@ -71,7 +71,7 @@ func growthRows(ctx context.Context, w workload, sizes ...int) ([]*growthRow, er
 		for i, size := range sizes {
 			err := withSite(ctx, w, s, size, func(site *site) {
 				for _, r := range rows {
-					cost, err := site.cost(ctx, r.feature)
+					cost, err := site.cost(ctx, r.feature, calls)
 					r.cost[i], r.err = cost, cmp.Or(r.err, err)
 				}
 			})
@@ -89,7 +89,7 @@ func growthRows(ctx context.Context, w workload, sizes ...int) ([]*growthRow, er
 
 // selectRows returns the rows of a shape whose names contain all of the words.
 func selectRows(s shape, words []string) (rows []*growthRow) {
-	for _, f := range features {
+	for _, f := range slices.Concat(features, s.features) {
 		r := &growthRow{shape: s.name, feature: f}
 		if !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(r.name(), word) }) {
 			rows = append(rows, r)
@@ -143,23 +143,53 @@ func withSite(ctx context.Context, w workload, shape shape, size int, use func(*
 	return ctx.Err()
 }
 
-// cost returns the CPU time that the node and the caller need for a feature.
-func (s *site) cost(ctx context.Context, f feature) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
-	defer cancel()
-	var costs []time.Duration
-	var total time.Duration
-	for len(costs) < growthRuns && total < growthBudget {
-		before, errBefore := s.cpuTime()
-		errRun := f.run(ctx, s)
-		after, errAfter := s.cpuTime()
-		if err := errors.Join(errBefore, errRun, errAfter); err != nil {
-			return after - before, err
+// cost returns the CPU time that the node and the caller need for the cheapest of several calls of a feature.
+func (s *site) cost(ctx context.Context, f feature, calls int) (time.Duration, error) {
+	costs := make([]time.Duration, calls)
+	for i := range costs {
+		cost, err := s.costOfCall(ctx, f)
+		if err != nil {
+			return cost, err
 		}
-		costs = append(costs, after-before)
-		total += after - before
+		costs[i] = cost
 	}
 	return slices.Min(costs), nil
+}
+
+func (s *site) costOfCall(ctx context.Context, f feature) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
+	defer cancel()
+	if err := s.changeState(ctx); err != nil {
+		return 0, err
+	}
+	before, errBefore := s.cpuTime()
+	errRun := f.run(ctx, s)
+	after, errAfter := s.cpuTime()
+	return after - before, errors.Join(errBefore, errRun, errAfter)
+}
+
+// changeState claims and releases the licence, so that the node can't answer the next call from its cache of the last.
+// It then waits until the node has used little CPU time for an interval, or is busy for longer than a write explains.
+func (s *site) changeState(ctx context.Context) error {
+	const interval, maxIntervals = 2 * time.Millisecond, 250
+	licence := []wire.Allocation{{Provider: "licence", Resources: map[string]int64{"CUSTOM_LICENCE": 1}}}
+	err := s.commit(ctx, []wire.Op{
+		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: spareConsumer, Allocations: licence}}}},
+		{Release: &wire.Release{Consumers: []string{spareConsumer}}},
+	})
+	if err != nil {
+		return err
+	}
+	var before time.Duration
+	for range maxIntervals {
+		used, err := processCPUTime(s.pid)
+		if err != nil || used-before < interval/10 {
+			return err
+		}
+		before = used
+		time.Sleep(interval)
+	}
+	return nil
 }
 
 func (s *site) cpuTime() (time.Duration, error) {
@@ -175,8 +205,12 @@ func (s *site) expand(text string) string {
 		"$CLASS", s.class, "$AREA", s.area, "$MANY", strconv.Itoa(min(s.size/20, 1000)),
 		"$EXCESS", strconv.Itoa(cmp.Or(s.excess, 1_000_000)),
 		"$UUID", spareConsumer, "$LEAF", leafUUID, "$AGGREGATE", aggregateUUID(0),
+		"$VM", vmUUID, "$NET", s.network(),
 	).Replace(text)
 }
+
+// network returns the first three numbers of the addresses in the last subnet of the shape "subnets".
+func (s *site) network() string { return networkOf(numSubnets(s.size) - 1) }
 
 // command runs treenode without the user's settings. The line's arguments are separated by spaces.
 func (s *site) command(ctx context.Context, line string, stdout io.Writer) error {

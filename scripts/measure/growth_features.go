@@ -19,16 +19,10 @@ type feature struct {
 	run  func(context.Context, *site) error
 }
 
-// features has the names that shape lists, and the variables that site.expand replaces.
+// features run on every shape. They have the names that shape lists, and the variables that site.expand replaces.
 var features = []feature{
-	{"Go", "claim and release", func(ctx context.Context, s *site) error {
-		held, err := s.client.Hold(ctx, wire.FindClaim{Question: oneOf(s.class)}, client.HoldOptions{})
-		if err != nil {
-			return err
-		}
-		return held.Release(ctx)
-	}},
-	{"Go", "hand over the licence", handOver},
+	hold("claim and release", func(s *site) wire.Question { return oneOf(s.class) }),
+	handOver("Go", "hand over the licence", "CUSTOM_LICENCE"),
 	{"Go", "list providers", func(ctx context.Context, s *site) error {
 		return readAll(s.client.Providers(ctx, client.ProviderFilter{}))
 	}},
@@ -156,22 +150,40 @@ func readAll[T any](items iter.Seq2[T, error]) error {
 	return nil
 }
 
-// handOver takes the licence, and releases it once a second claim waits for it.
-func handOver(ctx context.Context, s *site) error {
-	f := wire.FindClaim{Question: oneOf("CUSTOM_LICENCE")}
-	first, err := s.client.ClaimFound(ctx, f)
-	if err != nil {
-		return err
-	}
-	var errRelease error
-	second, err := s.client.ClaimInTurn(ctx, f, time.Minute, func(wire.Waiting) {
-		_, errRelease = s.client.Release(ctx, first.Chosen[0].Consumer)
-	})
-	if err != nil {
-		return err
-	}
-	_, err = s.client.Release(ctx, second.Chosen[0].Consumer)
-	return errors.Join(errRelease, err)
+// hold claims what a question finds, and releases it.
+func hold(name string, question func(*site) wire.Question) feature {
+	return feature{"Go", name, func(ctx context.Context, s *site) error {
+		held, err := s.client.Hold(ctx, wire.FindClaim{Question: question(s)}, client.HoldOptions{})
+		if err != nil {
+			return err
+		}
+		return held.Release(ctx)
+	}}
+}
+
+// handOver takes the only unit of a class. Once a second claim waits for it, it runs some features, and releases the unit.
+func handOver(via, name, class string, meanwhile ...feature) feature {
+	return feature{via, name, func(ctx context.Context, s *site) error {
+		f := wire.FindClaim{Question: oneOf(class)}
+		first, err := s.client.ClaimFound(ctx, f)
+		if err != nil {
+			return err
+		}
+		var failed error
+		release := sync.OnceFunc(func() {
+			for _, other := range meanwhile {
+				failed = errors.Join(failed, other.run(ctx, s))
+			}
+			_, err := s.client.Release(ctx, first.Chosen[0].Consumer)
+			failed = errors.Join(failed, err)
+		})
+		second, err := s.client.ClaimInTurn(ctx, f, time.Minute, func(wire.Waiting) { release() })
+		if err != nil {
+			return errors.Join(failed, err)
+		}
+		_, err = s.client.Release(ctx, second.Chosen[0].Consumer)
+		return errors.Join(failed, err)
+	}}
 }
 
 func fillMirror(ctx context.Context, s *site) error {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/treenode/treenode/client"
@@ -18,6 +19,7 @@ import (
 const (
 	uuidTail      = "-0000-4000-8000-000000000000"
 	spareConsumer = "ffffffff" + uuidTail
+	vmUUID        = "dddddddd" + uuidTail
 	leafUUID      = "eeeeeeee" + uuidTail
 )
 
@@ -40,6 +42,8 @@ type shape struct {
 	packed bool
 	// busy adds waiting claims, limits and the records of jobs, in proportion to the size.
 	busy bool
+	// features run only on this shape.
+	features []feature
 }
 
 var shapes = []shape{
@@ -65,10 +69,12 @@ var shapes = []shape{
 			l.last().Aggregates = []string{aggregateUUID(i / 10)}
 		}
 	}},
-	{name: "ids", class: "CUSTOM_VLAN", excess: 1000, add: func(l *layout, n int) {
-		l.add("area", "top", "CUSTOM_VLAN", int64(n), "CUSTOM_AREA")
+	// The pool also has one seat, for which claims can wait. Every other id is held, so the free ranges are many.
+	{name: "ids", class: "CUSTOM_VLAN", excess: 1000, features: poolFeatures, add: func(l *layout, n int) {
+		l.add("area", "top", "CUSTOM_SEAT", 1, "CUSTOM_AREA")
 		l.last().Inventories["CUSTOM_VLAN"] = wire.Inventory{Total: int64(n), MaxUnit: 999, IDs: fmt.Sprintf("1-%d", n)}
 	}},
+	{name: "subnets", class: "VCPU", features: subnetFeatures, add: addSubnets},
 	{name: "labs", class: "CUSTOM_BENCH", add: func(l *layout, n int) {
 		for range n / 5 {
 			lab := l.add("area", "top", "CUSTOM_WATT", 1000, "CUSTOM_AREA")
@@ -101,10 +107,42 @@ func addRacks(l *layout, n int) {
 	}
 }
 
+func numSubnets(size int) int { return size / 5 }
+
+func networkOf(subnet int) string { return fmt.Sprintf("10.%d.%d", subnet/256, subnet%256) }
+
+// addSubnets adds racks of ten hosts, and subnets of different sizes and use that serve them all. The last subnet has
+// the name "subnet", and the addresses .1 to .20. The claim "vm" has its address .9, and a CPU of the last host.
+func addSubnets(l *layout, n int) {
+	l.last().Aggregates = []string{aggregateUUID(0)}
+	var host string
+	for range max(1, n/15) {
+		rack := l.add("area", "top", "", 0, "CUSTOM_AREA")
+		for range 10 {
+			host = l.add("host", rack, "VCPU", 4, "COMPUTE_NODE")
+		}
+	}
+	addresses := func(amount int) map[string]int64 { return map[string]int64{"IPV4_ADDRESS": int64(amount)} }
+	for i := range numSubnets(n) {
+		l.add("net", "", "", 0, "MISC_SHARES_VIA_AGGREGATE")
+		p, size := l.last(), 10+i%241
+		if i == numSubnets(n)-1 {
+			p.Name, size = "subnet", 20
+		}
+		p.Aggregates = []string{aggregateUUID(0)}
+		p.Inventories = map[string]wire.Inventory{"IPV4_ADDRESS": {IDs: fmt.Sprintf("%[1]s.1-%[1]s.%d", networkOf(i), size)}}
+		l.claim(fmt.Sprintf("%08x", 1<<24+i)+uuidTail, wire.Allocation{Provider: p.Name, Resources: addresses(1 + i%7)})
+	}
+	l.claim(vmUUID, wire.Allocation{Provider: host, Resources: map[string]int64{"VCPU": 1}},
+		wire.Allocation{Provider: "subnet", Resources: addresses(1), IDs: map[string][]string{"IPV4_ADDRESS": {networkOf(numSubnets(n)-1) + ".9"}}})
+	l.ops = append(l.ops, wire.Op{NameConsumer: &wire.NameConsumer{Consumer: vmUUID, Name: "vm"}})
+}
+
 // layout is a list of providers, with parents before their children.
 type layout struct {
 	providers []wire.PopulateProvider
 	counts    map[string]int // by kind
+	ops       []wire.Op      // follow the creation of the providers
 }
 
 // add adds a provider, and returns its name: the kind with a number. The class may be empty.
@@ -116,6 +154,10 @@ func (l *layout) add(kind, parent, class string, total int64, traits ...string) 
 	l.counts[kind]++
 	l.providers = append(l.providers, p)
 	return p.Name
+}
+
+func (l *layout) claim(consumer string, allocations ...wire.Allocation) {
+	l.ops = append(l.ops, wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: consumer, Allocations: allocations}}}})
 }
 
 func (l *layout) last() *wire.PopulateProvider { return &l.providers[len(l.providers)-1] }
@@ -150,9 +192,13 @@ func (s *site) build(ctx context.Context) error {
 		if s.packed {
 			provider = units[i]
 		}
-		claims = append(claims, s.claimOps(i, provider)...)
+		a := wire.Allocation{Provider: provider, Resources: map[string]int64{s.class: 1}}
+		if leaf.Inventories[s.class].IDs != "" {
+			a.IDs = map[string][]string{s.class: {strconv.Itoa(2*i + 1)}}
+		}
+		claims = append(claims, claimOps(i, a)...)
 	}
-	if err := errors.Join(s.commit(ctx, createOps(l.providers)), s.commit(ctx, claims)); err != nil {
+	if err := errors.Join(s.commit(ctx, createOps(l.providers)), s.commit(ctx, l.ops), s.commit(ctx, claims)); err != nil {
 		return err
 	}
 	if s.busy {
@@ -203,12 +249,9 @@ func owner(i int) (user, project string) {
 	return fmt.Sprintf("user-%d", i/10), fmt.Sprintf("project-%d", i/100)
 }
 
-// claimOps claims one unit for a day, and a few seconds more, so that the ends differ.
-func (s *site) claimOps(i int, provider string) []wire.Op {
-	c := wire.ConsumerClaim{
-		UUID:        fmt.Sprintf("%08x", i+1) + uuidTail,
-		Allocations: []wire.Allocation{{Provider: provider, Resources: map[string]int64{s.class: 1}}},
-	}
+// claimOps makes the i-th claim for a day, and a few seconds more, so that the ends differ.
+func claimOps(i int, a wire.Allocation) []wire.Op {
+	c := wire.ConsumerClaim{UUID: fmt.Sprintf("%08x", i+1) + uuidTail, Allocations: []wire.Allocation{a}}
 	c.User, c.Project = owner(i)
 	return []wire.Op{
 		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{c}}},

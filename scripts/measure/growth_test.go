@@ -20,8 +20,8 @@ func TestGrowthRunsEveryRow(t *testing.T) {
 	if err := stage.Build(t.Context(), filepath.Join("..", ".."), w.binary); err != nil {
 		t.Fatal(err)
 	}
-	rows, err := growthRows(t.Context(), w, 100)
-	if want := len(shapes) * len(features); err != nil || len(rows) != want {
+	rows, err := growthRows(t.Context(), w, 1, 100)
+	if want := len(shapes)*len(features) + len(poolFeatures) + len(subnetFeatures); err != nil || len(rows) != want {
 		t.Fatalf("got %d rows and the error %v, want %d rows", len(rows), err, want)
 	}
 	for _, r := range rows {
@@ -36,7 +36,7 @@ func TestGrowthSelectsRowsWithAllWords(t *testing.T) {
 	if want := "racks, page: jobs"; len(rows) != 1 || rows[0].name() != want {
 		t.Errorf("got %d rows, want only %q", len(rows), want)
 	}
-	if _, err := growthRows(t.Context(), workload{words: []string{"racks", "labs"}}, 100); err == nil {
+	if _, err := growthRows(t.Context(), workload{words: []string{"racks", "labs"}}, 1, 100); err == nil {
 		t.Error("got no error for words that no row has together, want one")
 	}
 }
