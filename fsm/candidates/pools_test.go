@@ -97,6 +97,19 @@ func TestMachineLoadsFewOfManyDifferentPools(t *testing.T) {
 	}
 }
 
+// The host's own pools come first, but its NUMA node can use only the one outside.
+func TestOwnPoolsDoNotHideAnOutsideOne(t *testing.T) {
+	pool := &testProvider{inventories: []testInventory{{class: anAddress.Class, total: 9}}, traits: []string{sharingTrait}, aggregates: []int{0}}
+	w := world{
+		{name: "host", traits: []string{computeNodeTrait}, aggregates: []int{0}},
+		{name: "numa", parent: "host", inventories: one("VCPU")},
+	}.addLike(pool, "host", 2*maxMisses).addLike(pool, "", 1)
+	c := choiceOf(onMachine(newGroup("", Resource{"VCPU", 1}, anAddress)), 1)
+	if difference := new(twinCounts).compare(w.state(t), c); difference != "" {
+		t.Error(difference)
+	}
+}
+
 // A count among many hosts and pools takes a fixed number of steps for each, whichever runs out first.
 func TestFitAmongManyPools(t *testing.T) {
 	const size, stepsEach = 600, 40
