@@ -83,7 +83,7 @@ func encodeEntry(e Entry) []byte {
 		return EncodeMark(e.At)
 	case KindCheckpoint:
 		return EncodeCheckpoint(e.At, e.Marked, e.Digest)
-	case KindOrigins, KindJoinToken, KindLevel, KindGiveUp, KindResume, KindSetTime:
+	case KindOrigins, KindJoinToken, KindLevel, KindGiveUp, KindResume, KindSetTime, KindQueue:
 		c := &codec{}
 		c.entry(&e)
 		return c.buf

@@ -284,6 +284,10 @@ func TestGolden(t *testing.T) {
 	if back, err := DecodeEntry(setTime); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindSetTime, At: start, Shift: shift}) {
 		t.Errorf("the entry that sets the time is read as %+v, %v", back, err)
 	}
+	queue := checked(t, "entry_queue", EncodeQueueEmpty(300))
+	if back, err := DecodeEntry(queue); err != nil || !reflect.DeepEqual(back, Entry{Kind: KindQueue, EmptyAt: 300}) {
+		t.Errorf("the entry of the queue is read as %+v, %v", back, err)
+	}
 	for name, r := range goldenResults() {
 		want := checked(t, name, r.Encode())
 		if back, err := DecodeResult(want); err != nil || !reflect.DeepEqual(back, r) {

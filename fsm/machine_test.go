@@ -290,7 +290,7 @@ func TestUnreadableEntryHalts(t *testing.T) {
 	}{
 		{"empty", nil, "unexpected end"},
 		{"format from the future", []byte{2, 1}, "unknown entry format 2"},
-		{"kind from the future", []byte{1, 10}, "unknown kind of entry 10"},
+		{"kind from the future", []byte{1, 11}, "unknown kind of entry 11"},
 		{"cut", EncodeBatch(start, [][]byte{good(1)})[:20], "unexpected end"},
 		{"longer", append(EncodeBatch(start, [][]byte{good(1)}), 0), "after the last field"},
 		{"bad command", EncodeBatch(start, [][]byte{{1, 2, 3}}), "command 0"},

@@ -31,7 +31,7 @@ func wantSameView(t testing.TB, want, have *View) {
 
 func TestRecordsRoundTrip(t *testing.T) {
 	later := filled[tree.Meta](t)
-	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}}, (*codec).headerWithJobs)
+	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}, queueMark{true, 900}}, (*codec).headerWithQueue)
 	expired := filled[tree.ExpiredClaim](t)
 	expired.Hold.IdleStop = 0 // an expiry withdraws a notice
 	roundTrip(t, expired, (*codec).expiredClaim)
@@ -47,10 +47,10 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, filled[tree.TermRecord](t), (*codec).term)
 	roundTrip(t, filled[tree.ProviderRecord](t), (*codec).provider)
 	roundTrip(t, filled[tree.ConsumerRecord](t), (*codec).consumer)
-	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), nil, tree.UUID{}, "", TicketKey{}}, (*codec).header)
+	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), nil, tree.UUID{}, "", TicketKey{}, queueMark{}}, (*codec).header)
 	tokens := []JoinToken{{ID: "a", Hash: [32]byte{0: 1, 31: 2}, Node: "n4", By: "ann", Made: start, Expires: start + 1, UsedBy: "n4@x", Used: start + 2}}
-	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, "", TicketKey{}}, (*codec).headerWithTokens)
-	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other", TicketKey{}}, (*codec).headerWithRules)
+	roundTrip(t, snapshotHeader{1000, start, first, uuid(7), tokens, tree.UUID{}, "", TicketKey{}, queueMark{}}, (*codec).headerWithTokens)
+	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), tokens, uuid(8), "other", TicketKey{}, queueMark{}}, (*codec).headerWithRules)
 	roundTrip(t, storedResult{id: uuid(1), fingerprint: fingerprint{0: 1, 15: 2}, index: 3000, revision: 4000, outcome: []byte("outcome")}, (*codec).storedResult)
 	roundTrip(t, recordCounts{0, 1, 2, 300, 4, 5, 6}, snapshotFormats[snapshotVersion].counts)
 }

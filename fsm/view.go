@@ -15,6 +15,7 @@ type View struct {
 	logTime         tree.Time
 	joinTokens      []JoinToken // sorted by id; never changed
 	ticketKey       TicketKey
+	queue           queueMark
 	givenUpFor      string
 	graces          []grace  // never changed
 	resumes         []resume // oldest first; never changed

@@ -99,7 +99,9 @@ func describeCommand(e *LogEntry, data []byte) {
 		e.Unreadable = err.Error()
 		return
 	}
-	e.Time = time.UnixMicro(int64(entry.At)).UTC()
+	if entry.Kind != fsm.KindQueue { // which has no time
+		e.Time = time.UnixMicro(int64(entry.At)).UTC()
+	}
 	e.Marked = entry.Marked
 	e.Digest = entry.Digest
 	for i, command := range entry.Commands {

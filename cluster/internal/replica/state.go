@@ -94,7 +94,7 @@ func (r *Replica) CaughtUp(ctx context.Context, index uint64) (*fsm.View, error)
 }
 
 // NewestTime returns the time of this node's newest entry, including entries that
-// are not yet applied after a start.
+// are not yet applied after a start. It skips the entries that have no time.
 func (r *Replica) NewestTime() tree.Time {
 	view := r.machine.View()
 	first, last := r.store.Range()
@@ -103,7 +103,7 @@ func (r *Replica) NewestTime() tree.Time {
 		if r.store.GetLog(index, &l) != nil {
 			break // the store reports its own failures
 		}
-		if e, err := fsm.DecodeEntry(l.Data); l.Type == raft.LogCommand && err == nil {
+		if e, err := fsm.DecodeEntry(l.Data); l.Type == raft.LogCommand && err == nil && e.Kind != fsm.KindQueue {
 			return e.At // the view's time may be later, and have been set back since
 		}
 	}

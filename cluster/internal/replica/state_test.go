@@ -167,6 +167,9 @@ func TestLoggedViewFollowsLogAndChangesNothing(t *testing.T) {
 func TestNewestTimeIncludesUnappliedEntries(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
 		leader.write()
+		if _, err := leader.Append(fsm.EncodeQueueUsed())(); err != nil { // which has no time
+			t.Fatal(err)
+		}
 		leader.addNonvoter("b")
 		leader.restart()
 		if got, want := leader.NewestTime(), tree.Time(entryTime); got != want {
