@@ -181,7 +181,14 @@ func (q *Question) lacksCapacity(view *fsm.View, at tree.Time) bool {
 func (pr *Proposer) KeepQueue(ctx context.Context) {
 	term := pr.Leads()
 	confirm := func(ctx context.Context) error { return pr.confirmTerm(ctx, term) }
-	q := waitqueue.New(waitqueue.Config{View: pr.View, WaitApplied: pr.WaitApplied, Now: pr.Now, Fair: pr.FairQueue, ConfirmTerm: confirm})
+	write := func(entry []byte) error {
+		if pr.Leads() != term {
+			return errs.New(errs.NoLeader, nil, "this node is no longer the leader")
+		}
+		_, err := pr.Append(entry)()
+		return err
+	}
+	q := waitqueue.New(waitqueue.Config{View: pr.View, WaitApplied: pr.WaitApplied, Now: pr.Now, Fair: pr.FairQueue, ConfirmTerm: confirm, Append: write})
 	pr.queue.Store(q)
 	defer pr.queue.CompareAndSwap(q, nil)
 	q.Run(ctx)

@@ -40,6 +40,14 @@
 // again once the job that uses them has its claim back. What a released job may still use is withheld
 // too; see occupied.go.
 //
+// # Elections
+//
+// A new leader waits [RebuildFor] for clients to return, unless the log says that the queue was empty; see
+// [fsm.View.QueueEmpty]. The leader writes that the queue is in use as soon as a claim has to wait or
+// is refused, and responds to those clients only when the entry is committed. A claim that fits
+// causes no entry, even if a new leader first issues a ticket for it. The leader writes that the
+// queue is empty after two seconds without a waiting claim, an absent client's place, a refusal, or a pause of its own.
+//
 // # At most one claim per wait
 //
 // The state machine executes a request id once, but a client takes a new id after each Waiting
@@ -52,8 +60,11 @@
 //     cancellation is stored.
 //   - A new leader can't cancel a claim by its ID until the client has returned. The ID changes if the client has neither
 //     a ticket nor a job ID.
-//   - A new leader waits six seconds for clients to return, and meanwhile serves only those whose wait would end,
+//   - While a new leader waits for clients to return, it serves only those whose wait would end,
 //     and claims for locks alone. So the waiters for a lock may change order at an election.
+//   - A client that was killed looks like one that is cut off. So for [KeepPlaceFor], it makes the next leader wait.
+//   - If the leader fails between a claim's arrival in an empty queue and the commit of the entry that says so, the next leader
+//     does not wait for the claim's client. Nor does it wait for a client whose wait has ended. Both keep their rank.
 //   - If a client's clock is ahead, the id of its first request may seem to be from the next leader's term. That leader
 //     executes a copy of the request that arrives after the time in the id, so the wait can make a second claim.
 //   - On a farm of over 10,000 providers, a round for claims that may use any machine takes over 100 ms, and the throttle spaces

@@ -22,7 +22,7 @@ const (
 	// reconnectGrace is how long free resources are held back for a client whose connection broke. The
 	// client was probably interrupted, so the next in line should not wait for ExpireAfter.
 	reconnectGrace = 2 * time.Second
-	// RebuildFor is how long a new leader waits for clients to reconnect before it serves the queue.
+	// RebuildFor is how long a new leader waits for clients to reconnect before it serves the queue, unless that was empty.
 	RebuildFor = 6 * time.Second
 	// unsignedTrustPeriod is how long a new leader accepts the arrival times in unsigned tickets. It covers
 	// the time that the Go client takes to give up on a frozen leader.

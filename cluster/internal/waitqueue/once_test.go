@@ -18,7 +18,7 @@ func (r *rig) start(ctx context.Context, request Request) <-chan response {
 	done, queue := make(chan response, 1), r.queue
 	go func() {
 		result, waiting, err := queue.Wait(ctx, request)
-		done <- response{result, waiting, err}
+		done <- response{result: result, waiting: waiting, err: err}
 	}()
 	time.Sleep(10 * time.Millisecond)
 	return done

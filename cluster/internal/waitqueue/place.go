@@ -29,6 +29,8 @@ type place struct {
 	poll poll
 	// item describes the claim of a client that is absent, so that it can be canceled. It is nil for other places.
 	item *Item
+	// queued is kept from the waiting claim of a client that is absent.
+	queued bool
 }
 
 // A ticketOwner is who may use a ticket: the claim's user, in any project, or else its project.
@@ -154,7 +156,7 @@ func (w *waitingClaim) place() *place {
 // keepAbsentPlace remembers the rank of a waiting claim that has been absent for ExpireAfter.
 func (q *Queue) keepAbsentPlace(w *waitingClaim) {
 	p := w.place()
-	p.item = new(w.summary())
+	p.item, p.queued = new(w.summary()), w.queued
 	p.item.Command = "" // it may be long, and there are many places
 	q.past.places.add(p)
 }

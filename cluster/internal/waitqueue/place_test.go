@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -28,6 +29,9 @@ type rig struct {
 	stop  context.CancelFunc
 	fair  bool         // the order of the next queue
 	ahead atomic.Int64 // how far the queue's time is ahead, in microseconds
+	// append is the Config.Append of the next queue. writing serializes the changes of view.
+	append  func([]byte) error
+	writing sync.Mutex
 }
 
 func clusterNow() tree.Time { return tree.Time(time.Now().UnixMicro()) }
@@ -39,7 +43,7 @@ func newRig(t *testing.T) *rig {
 	if _, err := m.Apply(1, fsm.EncodeLevel(clusterNow(), fsm.Level, [16]byte{1})); err != nil {
 		t.Fatal(err)
 	}
-	r.view.Store(m.View())
+	r.view.Store(m.View().WithoutQueueMark()) // without a log, each new leader pauses
 	r.elect()
 	r.apply(tree.CreateProvider{UUID: tree.UUID{2}, Name: "host"}, tree.ChangeTraits{Provider: tree.ByName("host"), Traits: []string{"COMPUTE_NODE"}},
 		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Every: 20}}})
@@ -57,11 +61,13 @@ func (r *rig) elect() {
 	}
 	ctx, stop := context.WithCancel(r.t.Context())
 	now := func() tree.Time { return clusterNow() + tree.Time(r.ahead.Load()) }
-	r.queue, r.stop = New(Config{View: r.view.Load, Now: now, Fair: r.fair}), stop
+	r.queue, r.stop = New(Config{View: r.view.Load, Now: now, Fair: r.fair, Append: r.append}), stop
 	go r.queue.Run(ctx)
 }
 
 func (r *rig) apply(ops ...tree.Op) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
 	view := *r.view.Load()
 	next, _, err := view.Tree.Apply(clusterNow(), tree.Txn{Ops: ops}, nil)
 	if err != nil {

@@ -13,11 +13,16 @@ type term struct {
 	startedAt tree.Time
 	// first is set in the cluster's first term, in which there is no queue to rebuild.
 	first bool
+	// afterEmpty is set if the log says that nobody waited when the term began.
+	afterEmpty bool
 }
 
 // rebuilding reports whether the queue is still waiting for the previous leader's clients to
 // reconnect.
-func (t term) rebuilding() bool { return !t.first && time.Since(t.start) < RebuildFor }
+func (t term) rebuilding() bool { return t.isYoung() && !t.afterEmpty }
+
+// isYoung reports whether any request may be a copy of one to which an earlier leader has responded.
+func (t term) isYoung() bool { return !t.first && time.Since(t.start) < RebuildFor }
 
 // trustsTickets reports whether clients of an earlier leader may still return.
 func (t term) trustsTickets() bool { return !t.first && time.Since(t.start) < KeepPlaceFor }

@@ -1,6 +1,7 @@
 package labsim
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -35,6 +36,8 @@ type request struct {
 	submitted, queued, heard, returned, refused, ended time.Time
 	// firstRefused is when it first refused a claim, and lastGranted is when it last got one.
 	firstRefused, lastGranted time.Time
+	// firstBlocked and blocked are when it first and last heard that it waits for room or for a limit.
+	firstBlocked, blocked time.Time
 	// grants are the claims that it has got, each as it was made.
 	grants []*storedClaim
 	ends   ends
@@ -69,6 +72,9 @@ func (r *request) hear(w wire.Waiting) {
 		r.returned = time.Now()
 	}
 	r.heard = time.Now()
+	if w.Cause != wire.WaitingForTurn {
+		r.firstBlocked, r.blocked = cmp.Or(r.firstBlocked, r.heard), r.heard
+	}
 	if r.queued.IsZero() {
 		r.queued = time.Now()
 	}

@@ -583,6 +583,16 @@ func (r *request) bypasses() bool {
 	return r.job == nil && r.wait == 0 && (r.user.account().role != roleUser || r.user.unsettled())
 }
 
+// waitedAtElection reports whether a claim that still waits was certainly in the queue when the latest leader was elected.
+func (l *lab) waitedAtElection() bool {
+	elected := l.leadership.electedAt
+	return slices.ContainsFunc(l.allRequests(), func(r *request) bool {
+		// A leader forgets a client that has not returned during its pause.
+		recent := elected.Sub(r.blocked) < rebuild && r.firstBlocked.Before(elected)
+		return recent && r.waiting() && r.lastGranted.IsZero() && !r.awaySince(r.firstBlocked)
+	})
+}
+
 // checkTurn checks a claim that the queue has granted. The queue must already have formed, the claim must have no withheld
 // GPU, and the claim must last for at least the job's --for.
 func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
@@ -595,7 +605,7 @@ func (l *lab) checkTurn(c *change, r *request, claim *storedClaim) {
 	}
 	mayEnd := r.wait > 0 && time.Since(r.submitted) > r.wait-atOnce
 	newLeader := s.elected == position{l.epoch, c.after.term} && s.electedAt.After(l.start)
-	if formed := time.Since(s.electedAt); newLeader && !mayEnd && formed < rebuild-time.Second {
+	if formed := time.Since(s.electedAt); newLeader && !mayEnd && formed < rebuild-time.Second && l.waitedAtElection() {
 		if r.outer != nil {
 			l.fail(placeKept, "%s bypasses the queue as a nested job, %v after an election", r, formed)
 		} else {
