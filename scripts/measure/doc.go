@@ -1,7 +1,7 @@
 // Command measure takes the measurements that "treenode bench" cannot, such as
 // those that kill, restart or add nodes.
 //
-//	go run ./scripts/measure failover       how long writes and locks stop when the leader is killed or paused; needs etcd in PATH
+//	go run ./scripts/measure failover       how long writes, claims and locks stop when the leader is killed or paused; needs etcd in PATH
 //	go run ./scripts/measure watchers       1,000 watchers: the write rate that they follow, and their effect on others; needs etcd in PATH
 //	go run ./scripts/measure distance       latency with nodes in different sites
 //	go run ./scripts/measure -providers 1000000 large

@@ -35,13 +35,13 @@ type failoverSeries struct {
 }
 
 // measureFailover measures for how long writes stop when the leader is killed, or falls silent, and for how
-// long locks stop when it is killed. Each series of writes has a cluster of its own. They run at the same time, because
-// they mostly wait. The series of locks follow, on the clusters whose leaders were killed.
+// long claims with a wait and locks stop when it is killed. Each series of writes has a cluster of its own. They run at the same
+// time, because they mostly wait. The other series follow, on the clusters whose leaders were killed.
 func measureFailover(ctx context.Context, w workload) (failed error) {
 	if w.nodes < 3 {
 		return errors.New("a cluster needs at least 3 nodes to replace its leader")
 	}
-	var writes, locks []*failoverSeries
+	var writes, claims, locks []*failoverSeries
 	add := func(name string, store failoverStore, silent bool) {
 		s := &failoverSeries{name: name + ", killed", store: store, nodes: w.nodes, fail: store.kill, repair: store.Start, attempt: store.write}
 		if silent {
@@ -51,6 +51,11 @@ func measureFailover(ctx context.Context, w workload) (failed error) {
 			locking := *s
 			locking.name, locking.attempt = s.name+": locks", store.lock
 			locks = append(locks, &locking)
+			if queued, ok := store.(treenodeStore); ok {
+				claiming := *s
+				claiming.name, claiming.attempt = s.name+": waiting claims", queued.claim
+				claims = append(claims, &claiming)
+			}
 		}
 		writes = append(writes, s)
 	}
@@ -75,13 +80,13 @@ func measureFailover(ctx context.Context, w workload) (failed error) {
 		add("etcd", etcd, silent)
 	}
 	fmt.Printf("%d rounds each, of about 3 seconds\n", w.kills)
-	for _, series := range [][]*failoverSeries{writes, locks} {
+	for _, series := range [][]*failoverSeries{writes, claims, locks} {
 		if err := runRounds(ctx, series, w.kills); err != nil {
 			return err
 		}
 	}
 	printHeader("leader", "p50", "p90", "max")
-	for _, s := range slices.Concat(writes, locks) {
+	for _, s := range slices.Concat(writes, claims, locks) {
 		slices.Sort(s.gaps)
 		millis := func(share float64) string { return fmt.Sprint(percentile(s.gaps, share).Milliseconds(), " ms") }
 		printRow(s.name, millis(0.5), millis(0.9), millis(1))

@@ -43,14 +43,24 @@ func (s treenodeStore) write(ctx context.Context, node int) error {
 
 // lock creates a lock, and claims it through the queue.
 func (s treenodeStore) lock(ctx context.Context, node int) error {
-	name, url := "lock_"+rand.Text(), s.Endpoint(node)+"/v1/"
-	create := fmt.Sprintf(`{"ops": [{"populate": {"providers": [{"name": %q, "inventories": {"CUSTOM_LOCK": {"total": 1}}}]}}]}`, name)
+	return s.claimNew(ctx, node, "CUSTOM_LOCK")
+}
+
+// claim makes a claim that may wait, but does not have to. Unlike a lock, a new leader delays it unless the queue was empty.
+func (s treenodeStore) claim(ctx context.Context, node int) error {
+	return s.claimNew(ctx, node, "VCPU")
+}
+
+// claimNew creates a provider with one unit of a class, and claims that through the queue.
+func (s treenodeStore) claimNew(ctx context.Context, node int, class string) error {
+	name, url := "p_"+rand.Text(), s.Endpoint(node)+"/v1/"
+	create := fmt.Sprintf(`{"ops": [{"populate": {"providers": [{"name": %q, "inventories": {%q: {"total": 1}}}]}}]}`, name, class)
 	if _, err := postOnce(ctx, url+"txn", create); err != nil {
 		return err
 	}
 	for ticket := ""; ; {
-		body, err := postOnce(ctx, url+"claims", fmt.Sprintf(`{"find": {"question": {"below": %q, "groups": [{"resources": {"CUSTOM_LOCK": 1}}]},
-			"lease_seconds": %d, "wait_seconds": 60, "ticket": %q}}`, name, lockLeaseSeconds, ticket))
+		body, err := postOnce(ctx, url+"claims", fmt.Sprintf(`{"find": {"question": {"below": %q, "groups": [{"resources": {%q: 1}}]},
+			"lease_seconds": %d, "wait_seconds": 60, "ticket": %q}}`, name, class, lockLeaseSeconds, ticket))
 		if err != nil {
 			return err
 		}
