@@ -57,8 +57,10 @@ func wantClaimsPaused(t *testing.T, n *testNode, want bool) {
 				}
 				return err
 			})
-			if took := time.Since(start); (want && took < waitqueue.RebuildFor/2) || (!want && took > 100*time.Millisecond) {
-				t.Errorf("%s took %v, want a pause: %v", kind, took, want)
+			if took := time.Since(start); want && took < waitqueue.RebuildFor/2 {
+				t.Errorf("%s took %v, want it delayed by the pause", kind, took)
+			} else if !want && took > 100*time.Millisecond {
+				t.Errorf("%s took %v, want it made at once", kind, took)
 			}
 		})
 	}
