@@ -2,6 +2,7 @@ package candidates
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -25,7 +26,7 @@ func (r *Request) CheckIDLimits(s *tree.State, consumers int) *tree.Error {
 	if check(1) == nil {
 		return nil
 	}
-	return check(s.NumProviders() + 1)
+	return check(math.MaxInt)
 }
 
 // idsNeeded returns the part of an amount that only numbered inventories can supply. If it stops after maxProviders

@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"sort"
@@ -10,16 +11,12 @@ import (
 	"github.com/treenode/treenode/fsm/tree/persistent"
 )
 
-// This file finds the claims for one class of a provider. A pool with several classes, such as a subnet with addresses
-// and VLANs, has an index for that. Other providers have none, so that their claims cost no more: either all their
-// claims are for one class, or they have few. The index changes no result, and is not stored.
+// This file finds the claims for one class of a provider. A provider with several classes and many claims, such as a
+// subnet with addresses and VLANs, has an index for that. Other providers have none, so that their claims cost no more:
+// either all their claims are for one class, or they are few enough to scan. The index changes no result, and is not stored.
 
-// maxUnindexedTotal is the total up to which an inventory has too few claims to need the index. The ratio and the
-// reserved amount do not count, because the scheduler changes them in each round.
-const maxUnindexedTotal = 64
-
-// The numbers of the classes that every computer has; see firstCustom.
-const vcpuClass, memoryClass, diskClass, pcpuClass = 0, 1, 2, 14
+// maxUnindexedPerClass is the number of allocations for each of its classes up to which a provider has no index.
+const maxUnindexedPerClass = 256
 
 type classClaimKey struct {
 	inventory pair // provider, class
@@ -38,32 +35,15 @@ func searchClassClaim[V any](items []persistent.Item[classClaimKey, V], key clas
 // noClassClaims is the empty index.
 var noClassClaims = persistent.NewLedger(searchClassClaim[struct{}], searchClassClaim)
 
-// isIndexedByClass reports whether tables.classClaims has the provider's allocations. That is so for a provider with
-// several classes, of which one is large. A computer's CPUs, memory and disk do not count, because few claims share them.
+// isIndexedByClass reports whether tables.classClaims has the provider's allocations.
 func (p *provider) isIndexedByClass() bool {
-	all := p.inventories
-	if len(all) < 2 {
-		return false
-	}
-	isComputer := containsClass(all, memoryClass) && (containsClass(all, vcpuClass) || containsClass(all, pcpuClass))
-	for i := range all {
-		ofComputer := isComputer && (all[i].class <= diskClass || all[i].class == pcpuClass)
-		if all[i].total > maxUnindexedTotal && !ofComputer {
-			return true
-		}
-	}
-	return false
+	classes := len(p.inventories)
+	return classes > 1 && int(p.numAllocations) > classes*maxUnindexedPerClass
 }
 
-// writeClassClaims updates the index for a plan.
+// writeClassClaims updates the entries of the providers that were indexed before a plan.
 func (d *draft) writeClassClaims(plan *claimPlan) {
-	indexed := false
-	for i := range plan.usages {
-		if i == 0 || plan.usages[i].provider != plan.usages[i-1].provider {
-			indexed = indexed || plan.usages[i].providerRecord(d).isIndexedByClass()
-		}
-	}
-	if !indexed {
+	if d.classClaims.Len() == 0 || !slices.ContainsFunc(plan.usages, func(u usage) bool { return u.providerRecord(d).isIndexedByClass() }) {
 		return
 	}
 	for _, c := range plan.consumers {
@@ -92,7 +72,7 @@ func (d *draft) setClassClaim(uuid UUID, a allocation, present bool) {
 	}
 }
 
-// reindexClassClaims adds or removes all entries of a provider, if its new inventories change whether it has any.
+// reindexClassClaims adds or removes all entries of a provider, if a change of its record decides whether it has any.
 func (d *draft) reindexClassClaims(old, next *provider) {
 	present := next.isIndexedByClass()
 	if present == old.isIndexedByClass() {
@@ -127,8 +107,28 @@ func (s *State) classClaimsAmong(all []providerAllocation) (keys []classClaimKey
 	return keys
 }
 
-// loadClassClaims builds the index for a Builder.
+// countAllocations iterates over the providers of all allocations, which are sorted, each with its number of them.
+func (s *State) countAllocations(all []providerAllocation) iter.Seq2[*provider, int32] {
+	return func(yield func(*provider, int32) bool) {
+		var n int32
+		for i, a := range all {
+			n++
+			if i+1 < len(all) && all[i+1].provider == a.provider {
+				continue
+			}
+			if !yield(s.record(a.provider), n) {
+				return
+			}
+			n = 0
+		}
+	}
+}
+
+// loadClassClaims builds the index for a Builder, whose records are not shared yet.
 func (s *State) loadClassClaims(e *persistent.Edit, all []providerAllocation) {
+	for p, n := range s.countAllocations(all) {
+		p.numAllocations = n
+	}
 	l := persistent.NewLedgerLoader[classClaimKey, struct{}](e)
 	for _, key := range s.classClaimsAmong(all) {
 		l.Add(key, struct{}{})
@@ -137,6 +137,11 @@ func (s *State) loadClassClaims(e *persistent.Edit, all []providerAllocation) {
 }
 
 func (s *State) checkClassClaims(all []providerAllocation) error {
+	for p, n := range s.countAllocations(all) {
+		if p.numAllocations != n {
+			return fmt.Errorf("provider %d records %d allocations, but its consumers have %d", p.number, p.numAllocations, n)
+		}
+	}
 	var keys []classClaimKey
 	s.classClaims.All(func(k classClaimKey, _ struct{}) bool {
 		keys = append(keys, k)
@@ -162,8 +167,8 @@ func (t *tables) ascendClaims(number, class uint32, from UUID, f func(UUID) bool
 	t.classClaims.Ascend(classClaimKey{inventory, from}, func(k classClaimKey, _ struct{}) bool { return k.inventory == inventory && f(k.consumer) })
 }
 
-// ClaimsOf iterates over the consumers that have a class on the provider, in UUID order, each with its amount. In a pool,
-// its cost does not depend on the claims for other classes.
+// ClaimsOf iterates over the consumers that have a class on the provider, in UUID order, each with its amount. Its cost
+// does not grow with the claims for other classes beyond maxUnindexedPerClass.
 func (p Provider) ClaimsOf(class string) iter.Seq2[Consumer, int64] {
 	return func(yield func(Consumer, int64) bool) {
 		number, known := p.s.classes.number(class)
@@ -217,11 +222,4 @@ func (s *State) consumersOfClasses(classes []string, budget int) (all []UUID, ok
 		}
 	}
 	return sortedSet(all, compareUUID), true
-}
-
-// HasOwnEnd reports whether a consumer's hold alone says how soon its claim can end: not before Hold.Until or, if that is
-// zero, at no known time. It is false if an outer job or the idle limit may end the claim sooner.
-func (s *State) HasOwnEnd(consumer UUID, h Hold) bool {
-	_, nested := s.outers.get(consumer)
-	return !nested && h.IdleStop == 0 && s.IdleReason(consumer) == ""
 }

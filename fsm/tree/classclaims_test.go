@@ -1,7 +1,6 @@
 package tree
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -19,7 +18,7 @@ func randomPoolOp(r *rand.Rand) Op {
 	provider := providers[r.IntN(2)]
 	for _, class := range poolClasses {
 		if r.IntN(4) > 0 {
-			inventories = append(inventories, inv(class, []int64{60, 100}[r.IntN(2)]))
+			inventories = append(inventories, inv(class, []int64{2000, 3000}[r.IntN(2)]))
 		}
 		if r.IntN(3) == 0 {
 			allocations = append(allocations, alloc(providers[r.IntN(2)], class, 1+r.Int64N(2)))
@@ -39,13 +38,23 @@ func randomPoolOp(r *rand.Rand) Op {
 
 func TestClaimsOfMatchesAllClaims(t *testing.T) {
 	r := rand.New(rand.NewPCG(testseed.Get(t), 0)) //nolint:gosec // a test's
-	s, indexed := mustApply(t, New(), CreateResourceClass{"CUSTOM_VLAN"}, create(1, "a", ""), create(2, "b", "")), 0
-	for step := range 1000 {
+	s := mustApply(t, New(), CreateResourceClass{"CUSTOM_VLAN"}, create(1, "a", ""), create(2, "b", ""))
+	// With these claims, a few more give the provider its index if it has two classes.
+	ops := []Op{setInventories("a", inv("VCPU", 2000))}
+	for i := range 2*maxUnindexedPerClass - 3 {
+		ops = append(ops, claimOp(1000+i, alloc("a", "VCPU", 1)))
+	}
+	s = mustApply(t, s, ops...)
+	changes := 0
+	for step := range 600 {
 		next, _, err := s.Apply(now, Txn{Ops: []Op{randomPoolOp(r)}}, nil)
 		if err != nil {
 			continue
 		}
-		s, indexed = next, indexed+next.classClaims.Len()
+		if (s.classClaims.Len() == 0) != (next.classClaims.Len() == 0) {
+			changes++
+		}
+		s = next
 		if step%50 == 0 {
 			if s, err = recordsOf(s).build(); err != nil {
 				t.Fatal(err)
@@ -56,14 +65,18 @@ func TestClaimsOfMatchesAllClaims(t *testing.T) {
 		}
 		for p := range s.Providers(0) {
 			for _, class := range poolClasses {
-				var got, want []string
+				type holding struct {
+					consumer UUID
+					amount   int64
+				}
+				var got, want []holding
 				for c, amount := range p.ClaimsOf(class) {
-					got = append(got, fmt.Sprint(c.UUID(), amount))
+					got = append(got, holding{c.UUID(), amount})
 				}
 				for c := range p.Claims(UUID{}) {
 					for _, a := range c.Allocations() {
 						if a.Class == class && a.Provider == p {
-							want = append(want, fmt.Sprint(c.UUID(), a.Amount))
+							want = append(want, holding{c.UUID(), a.Amount})
 						}
 					}
 				}
@@ -73,15 +86,15 @@ func TestClaimsOfMatchesAllClaims(t *testing.T) {
 			}
 		}
 	}
-	if indexed == 0 {
-		t.Error("got no state with an index, want some")
+	if changes < 2 {
+		t.Errorf("got %d changes between states with and without an index, want some in each direction", changes)
 	}
 }
 
 func TestScansForAClassSkipTheOtherClasses(t *testing.T) {
-	ops := []Op{CreateResourceClass{"CUSTOM_VLAN"}, create(1, "net", ""), setInventories("net", inv("IPV4_ADDRESS", 100), inv("CUSTOM_VLAN", 4))}
-	for i := range 100 {
-		ops = append(ops, claimOp(100+i, alloc("net", "IPV4_ADDRESS", 1)), lease(100+i, 30))
+	ops := []Op{CreateResourceClass{"CUSTOM_VLAN"}, create(1, "net", ""), setInventories("net", inv("IPV4_ADDRESS", 600), inv("CUSTOM_VLAN", 4))}
+	for i := range 600 {
+		ops = append(ops, claimOp(1000+i, alloc("net", "IPV4_ADDRESS", 1)), lease(1000+i, 30))
 	}
 	s := mustApply(t, New(), append(ops, claimOp(500, alloc("net", "CUSTOM_VLAN", 1)), lease(500, 30), claimOp(501, alloc("net", "CUSTOM_VLAN", 1)))...)
 	var held, listed []UUID
@@ -95,22 +108,21 @@ func TestScansForAClassSkipTheOtherClasses(t *testing.T) {
 	equal(t, "consumers", listed, []UUID{testUUID(500), testUUID(501)})
 }
 
-func TestOnlyProvidersWithALargePoolAreIndexedByClass(t *testing.T) {
-	const egress, ingress = "NET_BW_EGR_KILOBIT_PER_SEC", "NET_BW_IGR_KILOBIT_PER_SEC"
+func TestOnlyProvidersWithManyClaimsAndSeveralClassesAreIndexed(t *testing.T) {
+	one, two := []InventoryOf{inv("VCPU", 4000)}, []InventoryOf{inv("VCPU", 4000), inv("MEMORY_MB", 8)}
 	for name, c := range map[string]struct {
 		inventories []InventoryOf
+		claims      int
 		want        bool
 	}{
-		"one class":            {[]InventoryOf{inv("IPV4_ADDRESS", 4000)}, false},
-		"small classes":        {[]InventoryOf{inv("IPV4_ADDRESS", 64), inv("CUSTOM_PORT", 64)}, false},
-		"a computer":           {[]InventoryOf{inv("VCPU", 128), inv("MEMORY_MB", 4096), inv("DISK_GB", 1000), inv("CUSTOM_PORT", 8)}, false},
-		"dedicated CPUs":       {[]InventoryOf{inv("PCPU", 128), inv("MEMORY_MB", 4096)}, false},
-		"a computer with pool": {[]InventoryOf{inv("VCPU", 128), inv("MEMORY_MB", 4096), inv("CUSTOM_PORT", 4000)}, true},
-		"addresses and disk":   {[]InventoryOf{inv("IPV4_ADDRESS", 8), inv("DISK_GB", 4000)}, true},
-		"bandwidth":            {[]InventoryOf{inv(egress, 4000), inv(ingress, 4000)}, true},
+		"one class":   {one, 4 * maxUnindexedPerClass, false},
+		"few claims":  {two, 2 * maxUnindexedPerClass, false},
+		"many claims": {two, 2*maxUnindexedPerClass + 1, true},
 	} {
-		s := mustApply(t, New(), CreateResourceClass{"CUSTOM_PORT"}, create(1, "p", ""), setInventories("p", c.inventories...),
-			claimOp(100, alloc("p", c.inventories[0].Class, 1)))
-		equal(t, name+": indexed", s.classClaims.Len() > 0, c.want)
+		ops := []Op{create(1, "p", ""), setInventories("p", c.inventories...)}
+		for i := range c.claims {
+			ops = append(ops, claimOp(100+i, alloc("p", "VCPU", 1)))
+		}
+		equal(t, name+": indexed", mustApply(t, New(), ops...).classClaims.Len() > 0, c.want)
 	}
 }

@@ -292,3 +292,10 @@ func (s *State) checkHolds() error {
 	}
 	return nil
 }
+
+// HasOwnEnd reports whether a consumer's hold alone says how soon its claim can end: not before Hold.Until or, if that is
+// zero, at no known time. It is false if an outer job or the idle limit may end the claim sooner.
+func (s *State) HasOwnEnd(consumer UUID, h Hold) bool {
+	_, nested := s.outers.get(consumer)
+	return !nested && h.IdleStop == 0 && s.IdleReason(consumer) == ""
+}

@@ -14,7 +14,7 @@ func TestTwinsDecideEveryField(t *testing.T) {
 	decided := map[reflect.Type]struct{ compared, ignored string }{
 		// Twins have one root, because they have one parent. Ties go to the lowest number. Only a request that
 		// avoids providers reads the UUID of a twin. Inventories are compared whole.
-		reflect.TypeFor[provider](): {"parent inventories features", "root number uuid name generation created updated"},
+		reflect.TypeFor[provider](): {"parent inventories features", "root number uuid name generation created updated numAllocations"},
 		// Only requests for GPUs read devices and the reason of a cordon. No search reads ids.
 		reflect.TypeFor[features](): {"traits aggregates cordon", "devices numberings"},
 	}
