@@ -83,29 +83,41 @@ func TestTakeOverDoesNotDenyAnEarlierAttempt(t *testing.T) {
 	}, longBackoff)
 }
 
-func TestHoldFollowsItsIDIntoAnotherPool(t *testing.T) {
-	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
-		const class = "IPV4_ADDRESS"
-		pool := func(name, ids string) wire.PopulateProvider {
-			return wire.PopulateProvider{Name: name, Inventories: map[string]wire.Inventory{class: {IDs: ids}}}
-		}
-		must(c.Populate(t.Context(), pool("old", "100-109")))(t)
-		one := map[string]int64{class: 1}
-		h := must(c.Hold(t.Context(), wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: one}}}}, client.HoldOptions{}))(t)
-		must(c.Populate(t.Context(), pool("new", "100-104")))(t)
-		moveTo := func(id string) {
-			allocation := wire.Allocation{Provider: "new", Resources: one, IDs: map[string][]string{class: {id}}}
-			must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: h.Chosen().Consumer, Allocations: []wire.Allocation{allocation}}))(t)
-			time.Sleep(15 * time.Second)
-		}
-		moveTo("100")
-		if got := h.Chosen(); isLost(h) || got.Allocations[0].Name != "new" || !slices.Equal(got.IDs(class), []string{"100"}) {
-			t.Errorf("got %+v and the error %v, want the id 100 of the new pool", got, h.Err())
-		}
-		if moveTo("101"); !isLost(h) {
-			t.Error("got a hold that goes on with another id, want it lost")
-		}
-	})
+func TestHoldFollowsItsIDOnlyIfItHasLeftItsPool(t *testing.T) {
+	const class = "IPV4_ADDRESS"
+	pool := func(name, ids string) wire.PopulateProvider {
+		return wire.PopulateProvider{Name: name, Inventories: map[string]wire.Inventory{class: {IDs: ids}}}
+	}
+	shrink := wire.Op{PutInventories: &wire.ChangeInventories{Provider: "old", Inventories: pool("old", "105-109").Inventories}}
+	remove := wire.Op{RemoveProvider: &wire.RemoveProvider{Provider: "old"}}
+	for name, test := range map[string]struct {
+		id    string // the claim has 100 of the old pool, and gets this one of the new pool
+		after []wire.Op
+		lost  bool
+	}{
+		"split":                    {"100", []wire.Op{shrink}, false},
+		"merge":                    {"100", []wire.Op{remove}, false},
+		"another id":               {"101", []wire.Op{shrink}, true},
+		"the old pool still lists": {"100", nil, true},
+	} {
+		holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+			must(c.Populate(t.Context(), pool("old", "100-109")))(t)
+			one := map[string]int64{class: 1}
+			h := must(c.Hold(t.Context(), wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: one}}}}, client.HoldOptions{}))(t)
+			must(c.Populate(t.Context(), pool("new", "100-104")))(t)
+			allocation := wire.Allocation{Provider: "new", Resources: one, IDs: map[string][]string{class: {test.id}}}
+			move := wire.Op{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: h.Chosen().Consumer, Allocations: []wire.Allocation{allocation}}}}}
+			must(c.Txn(t.Context(), wire.Txn{Ops: append([]wire.Op{move}, test.after...)}))(t)
+			time.Sleep(2 * time.Minute) // several leases
+			if isLost(h) != test.lost {
+				t.Errorf("%s: got the error %v, want a lost hold: %t", name, h.Err(), test.lost)
+			}
+			if got := h.Chosen(); !test.lost && (got.Allocations[0].Name != "new" || !slices.Equal(got.IDs(class), []string{"100"})) {
+				t.Errorf("%s: got %+v, want the id 100 of the new pool", name, got)
+			}
+			ok(t, h.Release(t.Context()))
+		})
+	}
 }
 
 func TestMoveClaimsSplitsAPoolUnderAHold(t *testing.T) {
