@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -64,7 +63,7 @@ const (
 
 // fdatasync returns the median time to append and sync 4 KiB.
 func fdatasync(dir string) (median time.Duration, err error) {
-	f, err := os.Create(filepath.Join(dir, "fdatasync-probe"))
+	f, err := os.CreateTemp(dir, "fdatasync-probe-")
 	if err != nil {
 		return 0, fmt.Errorf("measuring the disk: %w", err)
 	}
