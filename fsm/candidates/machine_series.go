@@ -145,6 +145,23 @@ func (v *machineView) fullestFirst(subtree int32) (children []int32) {
 	return children
 }
 
+// adopt replaces the last candidate by allocations that have other pools of ids. It returns false unless these are
+// shared from outside the machine, because a claim on any other would change the order of its subtrees.
+func (s *series) adopt(allocations []tree.AllocationOf) bool {
+	v := s.search.view
+	var adopted []Allocation
+	for _, a := range allocations {
+		p, _ := v.state.Find(a.Provider)
+		wasFound := slices.ContainsFunc(s.last.Allocations, func(o Allocation) bool { return o.Provider == p })
+		if !wasFound && (!p.HasTrait(sharingTrait) || isWithin(p, s.top)) {
+			return false
+		}
+		adopted = append(adopted, Allocation{p, a.Class, a.Amount})
+	}
+	s.last.Allocations = adopted
+	return true
+}
+
 // take records a claim of the last candidate, which has led to state.
 func (s *series) take(state *tree.State) {
 	s.state = state
