@@ -34,16 +34,22 @@ type Call struct {
 	FollowsRecipe bool
 	// runsInDaemon is set for Docker's "run". Podman's containers descend from the job, and so end with it.
 	runsInDaemon, mayHaveLabel bool
+	// mayHaveMoreOptions is set if a computed word follows the options. It may be the image, or further options.
+	mayHaveMoreOptions bool
 }
 
-// CallOf reads a command line.
-func CallOf(args []string) (c Call) {
+// CallOf reads a command line, in which unknown stands for the computed parts.
+func CallOf(args []string, unknown string) (c Call) {
 	_, rest := parseOptions(args[1:])
 	isCompose := len(rest) > 0 && rest[0] == "compose"
 	if isCompose || (len(rest) > 0 && rest[0] == "container") {
 		_, rest = parseOptions(rest[1:])
 	}
 	if len(rest) == 0 {
+		return c
+	}
+	options, operands := parseOptions(rest[1:])
+	if slices.Contains(options, option{"--help", "true"}) {
 		return c
 	}
 	line := strings.Join(rest, " ")
@@ -54,11 +60,14 @@ func CallOf(args []string) (c Call) {
 		FollowsRecipe: hasLabel && !allGPUs.MatchString(line),
 		runsInDaemon:  rest[0] == "run" && !isCompose && filepath.Base(args[0]) != "podman",
 		mayHaveLabel:  hasLabel || strings.Contains(line, "--label-file"),
+
+		mayHaveMoreOptions: len(operands) > 0 && strings.HasPrefix(operands[0], unknown),
 	}
 }
 
 // MayOutlive reports whether the call is a "docker run" whose container a job with the given environment could not stop. The job
-// finds a container by its label, and calls docker without sudo.
-func (c Call) MayOutlive(usesSudo bool, env []string) bool {
-	return c.runsInDaemon && (!c.mayHaveLabel || (usesSudo && localDaemon(env) == ""))
+// finds a container by its label, and calls docker without sudo. If the script names the label anywhere, computed options may have it.
+func (c Call) MayOutlive(usesSudo, scriptNamesLabel bool, env []string) bool {
+	mayHaveLabel := c.mayHaveLabel || (c.mayHaveMoreOptions && scriptNamesLabel)
+	return c.runsInDaemon && (!mayHaveLabel || (usesSudo && localDaemon(env) == ""))
 }

@@ -60,11 +60,11 @@ func (c *checker) noteDaemon(at place, args []string) {
 	inv, d := unwrap(args), &c.report.Daemons
 	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
 	case "docker", "nvidia-docker", "podman":
-		call := container.CallOf(inv.args)
+		call := container.CallOf(inv.args, unknown)
 		d.hasContainer = d.hasContainer || (call.Starts && !call.FollowsRecipe && !slices.Contains(rest, ownProgram))
 		if call.Stops && at.inTrap {
 			d.Unlabelled = ""
-		} else if call.MayOutlive(at.inSudo, c.job.Env) && !at.isDoubtful {
+		} else if call.MayOutlive(at.inSudo, at.namesLabel, c.job.Env) && !at.isDoubtful {
 			d.Unlabelled = cmp.Or(d.Unlabelled, at.String())
 		}
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
@@ -81,13 +81,12 @@ func (c *checker) noteDaemon(at place, args []string) {
 		}
 	case "sudo": // another user has other variables, and another tmux server
 		_, command := splitOptions(rest, "-u", "--user", "-g", "--group")
-		command = slices.Concat([]string{"env"}, command)
-		other := newChecker(Job{Args: command, Dir: c.job.Dir, Env: c.job.Env})
+		other := newChecker(Job{Args: slices.Concat([]string{"env"}, command), Dir: c.job.Dir, Env: c.job.Env})
 		other.scripts, other.readsGPUs = c.scripts, c.readsGPUs
 		other.report.Daemons = Daemons{Unlabelled: d.Unlabelled, hasContainer: d.hasContainer}
 		at.isNested, at.inSudo = true, true
-		other.command(at, command)
-		other.noteDaemon(at, command)
+		other.command(at, other.job.Args)
+		other.noteDaemon(at, other.job.Args)
 		c.scripts = other.scripts
 		d.Unlabelled, d.hasContainer = other.report.Daemons.Unlabelled, other.report.Daemons.hasContainer
 		for _, selection := range other.report.Selections {

@@ -120,7 +120,7 @@ func (c *checker) launcherGPUs(at place, args []string) {
 		}
 	}
 	if usesConfig && program == "accelerate" {
-		home := cmp.Or(c.values["HF_HOME"], c.env["HF_HOME"], cmp.Or(c.env["XDG_CACHE_HOME"], c.env["HOME"]+"/.cache")+"/huggingface")
+		home := cmp.Or(c.values["HF_HOME"], c.env["HF_HOME"], cmp.Or(c.values["XDG_CACHE_HOME"], c.env["XDG_CACHE_HOME"], c.env["HOME"]+"/.cache")+"/huggingface")
 		if config = cmp.Or(config, home+"/accelerate/default_config.yaml"); configuredGPUs.Match(c.read(config)) {
 			at.name += " (gpu_ids in " + config + ")"
 			c.changeGPUs(at, gpuVariable, !c.readsGPUs) // the script may write its own GPUs into the file
@@ -215,8 +215,7 @@ func (c *checker) gpuStatements(at place, text []byte, args []string) {
 		if match := gpuStatement.FindStringSubmatch(line); match == nil {
 			readsGPUs = readsGPUs || (strings.Contains(code, "_VISIBLE_DEVICES") && !printCall.MatchString(code))
 		} else if value := match[2]; !slices.ContainsFunc(blocks, func(b block) bool { return b.isConditional }) {
-			isComputed := !harmlessValue.MatchString(value) && !readsGPUs && !mayHide
-			if gpuList.MatchString(value) || (isComputed && at.certainty == always) {
+			if gpuList.MatchString(value) || (at.certainty == always && !readsGPUs && !mayHide && !harmlessValue.MatchString(value)) {
 				c.changeGPUs(at, match[1], true)
 			}
 		}

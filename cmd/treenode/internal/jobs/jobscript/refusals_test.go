@@ -82,6 +82,7 @@ func TestAccelerateConfigurationThatSelectsGPUs(t *testing.T) {
 		"": {
 			"accelerate launch --config_file all.yaml a.py --config_file two.yaml", "accelerate launch --gpu_ids all --config_file two.yaml a.py", "accelerate env",
 			"accelerate launch --config_file $(pick) a.py", "accelerate launch $(options) a.py", "accelerate launch --cpu a.py", "export HF_HOME=hf; accelerate launch a.py",
+			"export XDG_CACHE_HOME=cache; accelerate launch a.py",
 		},
 	} {
 		for _, script := range scripts {

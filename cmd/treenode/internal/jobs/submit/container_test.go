@@ -30,6 +30,13 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"podman run x; docker build -t run .":  false,
 		`[ -z "$DEBUG" ] || docker run x bash`: false,
 
+		"docker run --help":                              false,
+		"docker run x --help":                            true,
+		"docker run $(cat image)":                        true,
+		`d() { docker run --rm "$@"; }; d` + label + "x": false,
+		"docker run ${TREENODE_CONSUMER:+--label treenode.claim=$TREENODE_CONSUMER} x": false,
+		"docker run" + label + "x; docker run -v $(pick):/d x":                         true,
+
 		"end() { sudo docker rm -f c; }; trap end EXIT; sudo docker run -d --name c x; work": false,
 	} {
 		check(licence, isRefused, "bash", "-c", script)
