@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,18 +21,32 @@ const whoAmITimeout = 5 * time.Second
 
 type jobKey struct{}
 
-// ForJob returns a context for the connection of a job. token, unless it is empty, is the job's token from an earlier
-// connection, and replaces the token of the settings.
-func ForJob(ctx context.Context, token string) context.Context {
-	return context.WithValue(ctx, jobKey{}, token)
+// Job is what a job knows from an earlier connection. Either field may be empty.
+type Job struct {
+	// Token replaces the token of the settings.
+	Token string
+	// User counts as the owner of the job's token until the cluster names one.
+	User string
 }
 
-// jobOf returns the token of ForJob. ctx may be nil, as in a command that has not been executed.
-func jobOf(ctx context.Context) (token string, isJob bool) {
+// ForJob returns a context for the connection of a job.
+func ForJob(ctx context.Context, job Job) context.Context {
+	return context.WithValue(ctx, jobKey{}, job)
+}
+
+// jobOf returns the job of ForJob. ctx may be nil, as in a command that has not been executed.
+func jobOf(ctx context.Context) (job Job, isJob bool) {
 	if ctx != nil {
-		token, isJob = ctx.Value(jobKey{}).(string)
+		job, isJob = ctx.Value(jobKey{}).(Job)
 	}
-	return token, isJob
+	return job, isJob
+}
+
+// LearnUser calls JobToken.LearnUser in the background, if the job has a token file. A process that only submits a job need not.
+func (c *Conn) LearnUser() {
+	if c.jobToken != nil {
+		go c.jobToken.LearnUser()
+	}
 }
 
 // KeptToken returns the token of a job's connection if its token file has got another user's, and otherwise "". The job's
@@ -43,26 +58,43 @@ func (c *Conn) KeptToken() string {
 	return *cmp.Or(c.jobToken.kept.Load(), new(""))
 }
 
-// JobToken is the token that a job uses. Only kept is safe for concurrent use.
+// JobToken is the token that a job uses.
 type JobToken struct {
-	token    string
 	identify func(token string) (wire.Identity, error)
-	// user is the owner of token, or "" if the cluster has not told.
-	user string
+	kept     atomic.Pointer[string]
+
+	// mu is held during requests.
+	mu    sync.Mutex
+	token string
+	// user is the owner of token, or "" if that is unknown. isConfirmed is set once the cluster has accepted a token of the job.
+	user        string
+	isConfirmed bool
+	// mustAsk is set from LearnUser until the cluster has answered.
+	mustAsk bool
 	// declined is a token with which the job could never go on.
 	declined string
-	kept     atomic.Pointer[string]
 }
 
 // NewJobToken returns the token with which a job begins. identify returns the owner of a token.
-func NewJobToken(token string, identify func(token string) (wire.Identity, error)) *JobToken {
-	return &JobToken{token: token, identify: identify}
+func NewJobToken(job Job, identify func(token string) (wire.Identity, error)) *JobToken {
+	return &JobToken{token: job.Token, user: job.User, identify: identify}
+}
+
+// LearnUser asks for the job's user before its token file changes, because the cluster does not name the owner of a revoked token.
+func (j *JobToken) LearnUser() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mustAsk = !j.isConfirmed
+	_ = j.follow(j.token) // in an outage, the next read of the file asks again
 }
 
 // Source returns the source for the job's client. inFile returns the content of its token file.
 func (j *JobToken) Source(inFile func() string) client.TokenSource {
 	read := func() (string, error) {
-		err := j.follow(inFile())
+		next := inFile()
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		err := j.follow(next)
 		return j.token, err
 	}
 	first, _ := read() // after an error, the job has its own token until a later read succeeds
@@ -71,10 +103,9 @@ func (j *JobToken) Source(inFile func() string) client.TokenSource {
 }
 
 // follow switches to the next token if that is of the same user. It takes another user's only once the cluster rejects the present
-// one, and only if that user may act on all claims, or if the job's user is unknown. It asks for that user before the file
-// changes, because the cluster does not name the owner of a revoked token.
+// one, and only if that user may act on all claims, or if the job's user is unknown.
 func (j *JobToken) follow(next string) error {
-	if j.user != "" && (next == j.token || next == j.declined) {
+	if !j.mustAsk && (next == j.token || next == j.declined) {
 		return nil
 	}
 	own, err := j.identify(j.token)
@@ -82,11 +113,13 @@ func (j *JobToken) follow(next string) error {
 	switch {
 	case isRejected && j.user == "":
 		j.token = next
-		return nil
-	case err != nil && !isRejected:
+	case isRejected:
+	case err != nil:
 		return err
+	case own.User != "" || !j.isConfirmed: // without authentication, Job.User is only a login name
+		j.user, j.isConfirmed = own.User, true
 	}
-	j.user = cmp.Or(own.User, j.user)
+	j.mustAsk = false
 	if next == j.token {
 		return nil
 	}

@@ -117,6 +117,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command process.Command) er
 		return startFailure(waitCtx, err)
 	}
 	defer s.Close()
+	s.LearnUser()
 	report, waitCtx := newReporter(waitCtx, s, &flags, command.Args)
 	defer report.close()
 	spec, err := newRunOptions(waitCtx, s, &flags, command)

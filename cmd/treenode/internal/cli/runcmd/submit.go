@@ -119,7 +119,7 @@ func connectHere(ctx context.Context, cmd *cobra.Command, flags *claimFlags) (*s
 	if err != nil {
 		return nil, err
 	}
-	cmd.SetContext(remote.ForJob(ctx, flags.token))
+	cmd.SetContext(remote.ForJob(ctx, remote.Job{Token: flags.token}))
 	s, err := session.Connect(cmd)
 	if err != nil {
 		return nil, err

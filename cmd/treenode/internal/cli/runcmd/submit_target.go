@@ -173,6 +173,7 @@ func (j *submittedJob) run(ctx context.Context, cmd *cobra.Command, flags *claim
 		return err
 	}
 	defer s.Close()
+	s.LearnUser()
 	syscall.Umask(j.Umask)
 	if err := j.enterCopy(ctx); err != nil {
 		return err

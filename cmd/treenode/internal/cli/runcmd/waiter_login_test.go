@@ -2,6 +2,9 @@ package runcmd
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -10,6 +13,8 @@ import (
 
 	"github.com/treenode/treenode/client/login"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/waiter"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 // Nothing listens at these endpoints, and no request is sent to them.
@@ -42,13 +47,40 @@ func TestWaiterActsOnlyWithTheLoginOfTheSubmission(t *testing.T) {
 		if strings.Contains(strings.Join(connection.Env, " "), "WANDB_API_KEY") {
 			t.Error("got an unrelated variable in the connection, want only those that reach the cluster")
 		}
-		again, err := connectAgain(t.Context(), &connection)
+		again, err := connectAgain(t.Context(), &connection, "")
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 		if err == nil {
 			again.Close()
 		}
+	}
+}
+
+func TestRestartedWaiterKeepsARevokedTokenRatherThanAnotherUsers(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.Header.Get("X-Auth-Token") != "bobs" {
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprintf(w, `{"error": {"kind": %q, "code": %q, "message": "revoked"}}`, wire.KindOf(wire.CodeUnauthenticated), wire.CodeUnauthenticated)
+			return
+		}
+		fmt.Fprint(w, `{"user": "bob", "roles": ["user"]}`)
+	}))
+	defer node.Close()
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/token", []byte("bobs"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	again, err := connectAgain(t.Context(), &waiter.Connection{
+		Flags: []string{"--endpoint=" + node.URL, "--token-file=" + dir + "/token"}, Env: []string{"HOME=" + dir}, Token: "anns",
+	}, "ann")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer again.Close()
+	if got := again.KeptToken(); got != "anns" {
+		t.Errorf("got the kept token %q, want %q", got, "anns")
 	}
 }
 
@@ -69,7 +101,7 @@ func TestWaiterDoesNotCompareEndpointsWithTheCloudAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := connectAgain(t.Context(), &connection)
+	again, err := connectAgain(t.Context(), &connection, "")
 	if err != nil {
 		t.Fatalf("got %v, want a client", err)
 	}

@@ -362,7 +362,7 @@ func swapTokenFile(a *action, p *person) {
 	other.busy = true
 	defer func() { other.busy = false }()
 	inFile, isKnown := p.token, false
-	token := remote.NewJobToken(p.token, func(token string) (owner wire.Identity, err error) {
+	token := remote.NewJobToken(remote.Job{Token: p.token}, func(token string) (owner wire.Identity, err error) {
 		a.locked(func() {
 			err = a.command(p.withToken(token), func(ctx context.Context, c *client.Client) (err error) {
 				owner, err = c.WhoAmI(ctx)
@@ -374,6 +374,7 @@ func swapTokenFile(a *action, p *person) {
 	})
 	var source client.TokenSource
 	a.unlocked(func() {
+		token.LearnUser()
 		source = token.Source(func() (content string) {
 			a.locked(func() { content = inFile })
 			return content

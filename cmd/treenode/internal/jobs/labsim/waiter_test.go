@@ -152,7 +152,7 @@ func (w *waiterProcess) unlessDead(f func()) {
 	})
 }
 
-func (w *waiterProcess) connect(_ context.Context, c *waiter.Connection) (*waiter.Client, error) {
+func (w *waiterProcess) connect(_ context.Context, c *waiter.Connection, _ string) (*waiter.Client, error) {
 	connected := new(waiter.Client)
 	account := &labJob{lab: w.lab, user: w.home.user, fixedToken: variable(c.Env, tokenVariable)}
 	w.lab.locked(func() { connected.Client = w.lab.connectWith(w.sockets, client.WithTokenSource(account.currentToken)) })

@@ -26,6 +26,7 @@ type Connection struct {
 	Cluster *devicelock.Cluster `json:"Cluster"`
 	User    string              `json:"User"`
 	// Token is what the token file had at the submission, if there is one. The file may get another user's token while the job waits.
+	// An order of an earlier release lacks it. A waiter that finds another user's token then cannot start that job until it restarts.
 	Token string `json:"Token,omitempty"`
 }
 
@@ -52,7 +53,7 @@ func (c *Connection) key() string {
 
 // clients shares one client among the jobs with the same Connection.
 type clients struct {
-	connect func(context.Context, *Connection) (*Client, error)
+	connect func(context.Context, *Connection, string) (*Client, error)
 
 	mu    sync.Mutex
 	byKey map[string]*sharedClient
@@ -72,14 +73,14 @@ type sharedClient struct {
 	accepted recent[bool]
 }
 
-// get returns the client for a connection. It stays open for a while after its last use.
-func (cs *clients) get(ctx context.Context, c *Connection) (*sharedClient, error) {
+// get returns the client for a connection. It stays open for a while after its last use. user is as for System.Connect.
+func (cs *clients) get(ctx context.Context, c *Connection, user string) (*sharedClient, error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	key := c.key()
 	shared := cs.byKey[key]
 	if shared == nil {
-		conn, err := cs.connect(ctx, c)
+		conn, err := cs.connect(ctx, c, user)
 		if err != nil {
 			return nil, err
 		}

@@ -175,7 +175,7 @@ func (s *site) revive() *testWaiter {
 	url := s.store.URL
 	system := System{
 		Disk: w, Processes: w, CheckRequest: lifecycle.CheckRequest, Dispatch: lifecycle.Dispatch,
-		Connect: func(context.Context, *Connection) (*Client, error) {
+		Connect: func(context.Context, *Connection, string) (*Client, error) {
 			c, err := client.New([]string{url}, client.WithHTTPClient(&http.Client{Transport: w}))
 			return &Client{Client: c}, err
 		},

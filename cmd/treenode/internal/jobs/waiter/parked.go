@@ -143,7 +143,7 @@ func (s *server) ask(ctx context.Context, id string, f func(*client.Client, *Ord
 	if err != nil {
 		return
 	}
-	c, err := s.clients.get(ctx, &o.Connection)
+	c, err := s.clients.get(ctx, &o.Connection, o.Self.User)
 	if err != nil {
 		return
 	}

@@ -20,7 +20,7 @@ func newStore(t *testing.T) store { return store{Dir(t.TempDir()), OSDisk{}} }
 
 // newTestServer returns a server that cannot connect to a cluster.
 func newTestServer(t *testing.T) *server {
-	connect := func(context.Context, *Connection) (*Client, error) { return nil, errors.New("no cluster") }
+	connect := func(context.Context, *Connection, string) (*Client, error) { return nil, errors.New("no cluster") }
 	return newServer(Dir(t.TempDir()), System{Disk: OSDisk{}, Connect: connect})
 }
 
@@ -227,11 +227,25 @@ func TestCanceledJobIsNotParkedAfterSimilarJobs(t *testing.T) {
 	})
 }
 
+func TestStoredJobConnectsWithItsUser(t *testing.T) {
+	s := newTestServer(t)
+	var got string
+	s.clients.connect = func(_ context.Context, _ *Connection, user string) (*Client, error) {
+		got = user
+		return nil, errors.New("no cluster")
+	}
+	j := &waitingJob{Order: newOrder(s, 1, 1), server: s}
+	j.Self.User, j.Submitted = "ann", time.Time{} // so old that it is given up at once
+	if err := j.resume(t.Context(), "", nil); err == nil || got != "ann" {
+		t.Errorf("got %v and the user %q, want an error and %q", err, got, "ann")
+	}
+}
+
 func TestClientIsClosedOnlyAfterItsLastJob(t *testing.T) {
 	inSite(t, func(s *site) {
 		pool := &s.revive().server.clients
 		get := func() *sharedClient {
-			c, err := pool.get(s.t.Context(), new(Connection))
+			c, err := pool.get(s.t.Context(), new(Connection), "")
 			s.must(err)
 			return c
 		}
