@@ -64,7 +64,9 @@
 //     and claims for locks alone. So the waiters for a lock may change order at an election.
 //   - A client that was killed looks like one that is cut off. So for [KeepPlaceFor], it makes the next leader wait.
 //   - If the leader fails between a claim's arrival in an empty queue and the commit of the entry that says so, the next leader
-//     does not wait for the claim's client. Nor does it wait for a client whose wait has ended. Both keep their rank.
+//     does not wait for the claim's client, which has no ticket yet. Nor does it wait for a client whose wait has ended,
+//     although that client's ticket keeps its rank.
+//   - A claim that waits for a lock makes the next leader wait too, although that leader serves locks at once.
 //   - If a client's clock is ahead, the id of its first request may seem to be from the next leader's term. That leader
 //     executes a copy of the request that arrives after the time in the id, so the wait can make a second claim.
 //   - On a farm of over 10,000 providers, a round for claims that may use any machine takes over 100 ms, and the throttle spaces

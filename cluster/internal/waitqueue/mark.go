@@ -65,14 +65,20 @@ func (q *Queue) markWaiting() {
 // markTicket is called before a claim gets a ticket without a round. If the claim fits, its client gets it with the next request,
 // so the ticket causes no pause. Otherwise every claim at a new leader would make the next leader pause.
 func (q *Queue) markTicket(c *call, w *waitingClaim) {
-	if w.queued || q.past.spent.has(c.ID) || !q.canMark(q.config.View()) {
+	if w.queued || q.past.spent.has(c.ID) {
 		return
 	}
 	othersWait := q.term.rebuilding() || (q.term.isYoung() && q.mark.committed != nil) // saves a search for each of a burst
 	if othersWait || !q.fitsNow(c) {
-		w.queued = true
-		q.markUsed()
+		q.markQueued(w)
 	}
+}
+
+// markQueued makes the next leader wait for a claim's client. It also notes a claim that waits before the log has the level
+// for the mark, so that the queue is not reported empty after the raise.
+func (q *Queue) markQueued(w *waitingClaim) {
+	w.queued = true
+	q.markUsed()
 }
 
 // fitsNow reports whether a short search finds room for a call's claim, regardless of reservations.

@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm"
+	"github.com/treenode/treenode/fsm/tree"
 )
 
 // clearedWithin is how long the queue must be unused until the log certainly says so.
@@ -149,6 +151,54 @@ func TestWaitingResponseFollowsTheMark(t *testing.T) {
 		})
 		ann.want(false, "on a full machine")
 		l.wantPause(true, "right after a Waiting response")
+	})
+}
+
+// No round leaves this claim waiting: the first proposes it, and the request times out while the next is throttled.
+func TestClaimThatLostItsChoiceIsMarked(t *testing.T) {
+	withLog(t, func(t *testing.T, l *rigLog) {
+		request := (&visitor{rig: l.rig, user: "ann", gpus: 4}).request()
+		request.Timeout = 450 * time.Millisecond
+		choose := request.Choose
+		request.Choose = func(in Input) (Decision, error) {
+			d, err := choose(in)
+			if d.Result != nil {
+				return d, err
+			}
+			if in.View.Tree.NumConsumers() == 0 {
+				time.Sleep(400 * time.Millisecond) // a slow search
+			}
+			d.Propose = func() (func(context.Context) (fsm.Result, error), error) {
+				l.apply(d.Txn.Ops...) // as if another claim had been faster
+				return func(context.Context) (fsm.Result, error) {
+					return fsm.Result{Refused: &tree.Error{Code: tree.CodeCapacityExceeded}}, nil
+				}, nil
+			}
+			return d, err
+		}
+		if result, waiting, err := l.queue.Wait(t.Context(), request); waiting == nil {
+			t.Fatalf("got %v, %v; want a Waiting response", result.Refused, err)
+		}
+		l.wantPause(true, "right after a Waiting response")
+	})
+}
+
+// The client has made only one request to this leader, and the log could not be marked then.
+func TestTicketFromBeforeTheRaiseKeepsTheMark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &rigLog{rig: newRigAt(t, fsm.LevelIDs)}
+		l.append = l.write
+		_, ann := l.block()
+		ann.want(false, "on a full machine")
+		time.Sleep(time.Second)
+		l.wantPause(true, "at the older level")
+		ann.leaves = true
+		ann.want(false, "during the pause")
+		if err := l.write(fsm.EncodeLevel(clusterNow(), fsm.LevelSpaces, [16]byte{1})); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(RebuildFor + clearedWithin)
+		l.wantPause(true, "while the client has its reservation")
 	})
 }
 
