@@ -20,9 +20,9 @@ import (
 	"github.com/treenode/treenode/internal/idset"
 )
 
-func amendmentOf(t testing.TB, who tree.UUID, a candidates.Amendment) cluster.Question {
+func amendmentOf(t testing.TB, who tree.UUID, a candidates.Amendment) cluster.SchedulingRequest {
 	t.Helper()
-	return cluster.Question{RequestID: newID(t), Print: fsm.Question{1}, Choice: candidates.Choice{
+	return cluster.SchedulingRequest{RequestID: newID(t), Fingerprint: fsm.Fingerprint{1}, Choice: candidates.Choice{
 		Request: candidates.Request{Rules: candidates.OneMachine, Nested: true}, Consumers: []tree.ConsumerClaim{{Consumer: who}}, Amend: &a,
 	}}
 }
@@ -122,7 +122,7 @@ func TestUsersAmendmentLeavesReservationsAlone(t *testing.T) {
 		for _, n := range nodes {
 			move := amendmentOf(t, who, candidates.Amendment{Move: &candidates.Move{}})
 			move.Choice.Request.Below = reserved.UUID()
-			for _, q := range []cluster.Question{move, amendmentOf(t, who, candidates.Amendment{Add: oneVCPU("host-0")})} {
+			for _, q := range []cluster.SchedulingRequest{move, amendmentOf(t, who, candidates.Amendment{Add: oneVCPU("host-0")})} {
 				if r, err := n.Choose(asUser, q); !isForbidden(r, err) {
 					t.Errorf("%+v on %s: got %v, %v; want forbidden", q.Choice.Amend, n.config.NodeID, r.Refused, err)
 				}
@@ -153,14 +153,14 @@ func TestUserGetsNamedIDBesideAReservation(t *testing.T) {
 		all.Go(func() { nodes[0].chooseUntilServed(waiter) })
 		awaitWaiting(t, nodes, 1)
 
-		naming := func(q cluster.Question, n int64) cluster.Question {
+		naming := func(q cluster.SchedulingRequest, n int64) cluster.SchedulingRequest {
 			first, _ := ranges.At(0) // the next in rotation
 			q.Choice.Request.Rules = candidates.OneMachine
 			q.Choice.Request.Groups = []candidates.Group{{Resources: []candidates.Resource{oneAddress}, IDs: map[string][]idset.ID{"IPV4_ADDRESS": {first.Add(n)}}}}
 			return q
 		}
 		asUser := cluster.WithOrigin(t.Context(), plainUser)
-		if r, waiting, err := nodes[0].ChooseInTurn(asUser, naming(memberQuestion(t), 0), cluster.Turn{}); err != nil || waiting != nil || r.Refused != nil {
+		if r, waiting, err := nodes[0].ChooseOrWait(asUser, naming(memberQuestion(t), 0), cluster.WaitOptions{}); err != nil || waiting != nil || r.Refused != nil {
 			t.Errorf("a new claim: got %v, %+v, %v; want success", r.Refused, waiting, err)
 		}
 		if r, err := nodes[0].Choose(asUser, naming(amendmentOf(t, who, candidates.Amendment{}), 1)); err != nil || r.Refused != nil {

@@ -44,9 +44,9 @@ func keepWaiting(t *testing.T, n *testNode) {
 	var poller sync.WaitGroup
 	t.Cleanup(poller.Wait)
 	poller.Go(func() {
-		q, turn := vcpuQuestion(t, 2, 1), cluster.Turn{For: time.Hour}
+		q, turn := vcpuQuestion(t, 2, 1), cluster.WaitOptions{For: time.Hour}
 		for {
-			_, waiting, _ := n.ChooseInTurn(t.Context(), q, turn)
+			_, waiting, _ := n.ChooseOrWait(t.Context(), q, turn)
 			if waiting == nil {
 				return
 			}
@@ -82,7 +82,7 @@ func TestDeposedLeaderRejectsNothingFromItsQueue(t *testing.T) {
 			q := memberQuestion(t)
 			q.Choice.Request.Rules = candidates.OneMachine
 			q.Choice.Request.Groups[0].Resources[0] = candidates.Resource{Class: class, Amount: amount}
-			result, _, err := n.ChooseInTurn(cluster.WithOrigin(ctx, plainUser), q, cluster.Turn{For: wait})
+			result, _, err := n.ChooseOrWait(cluster.WithOrigin(ctx, plainUser), q, cluster.WaitOptions{For: wait})
 			return result.Refused != nil, err
 		}
 	}
@@ -192,14 +192,14 @@ func TestUnconfirmedRejectionKeepsThePlace(t *testing.T) {
 		_, leader := startWithLastingLeader(t)
 		createHosts(t, leader, 1, 2)
 		leader.choose(vcpuQuestion(t, 2, 1))
-		poll := func(q cluster.Question, ticket string) (*cluster.Waiting, error) {
+		poll := func(q cluster.SchedulingRequest, ticket string) (*cluster.Waiting, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 			defer cancel()
 			q.RequestID = newID(t)
-			_, waiting, err := leader.ChooseInTurn(ctx, q, cluster.Turn{Ticket: ticket, For: time.Hour})
+			_, waiting, err := leader.ChooseOrWait(ctx, q, cluster.WaitOptions{Ticket: ticket, For: time.Hour})
 			return waiting, err
 		}
-		mustWait := func(q cluster.Question, ticket string, wantAhead int) string {
+		mustWait := func(q cluster.SchedulingRequest, ticket string, wantAhead int) string {
 			t.Helper()
 			waiting, err := poll(q, ticket)
 			if waiting == nil || waiting.Ahead != wantAhead {

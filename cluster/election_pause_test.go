@@ -45,7 +45,7 @@ func wantClaimsPaused(t *testing.T, n *testNode, want bool) {
 		"a user's named claim": func() (fsm.Result, error) { return n.Propose(asUser, named) },
 		"a user's amendment":   func() (fsm.Result, error) { return n.Choose(asUser, amendment) },
 		"a user's found claim": func() (fsm.Result, error) {
-			r, _, err := n.ChooseInTurn(asUser, found, cluster.Turn{})
+			r, _, err := n.ChooseOrWait(asUser, found, cluster.WaitOptions{})
 			return r, err
 		},
 	} {
@@ -81,7 +81,7 @@ func startWithEmptyQueue(t *testing.T) []*testNode {
 func leaveWaiting(t *testing.T, n *testNode) {
 	t.Helper()
 	n.propose(memberHold(t, "host-0"))
-	if _, waiting, err := n.ChooseInTurn(t.Context(), vcpuQuestion(t, 1000, 1), cluster.Turn{For: time.Minute}); waiting == nil {
+	if _, waiting, err := n.ChooseOrWait(t.Context(), vcpuQuestion(t, 1000, 1), cluster.WaitOptions{For: time.Minute}); waiting == nil {
 		t.Fatalf("the claim does not wait: %v", err)
 	}
 }
@@ -230,7 +230,7 @@ func TestCutOffLeaderIssuesNoTicket(t *testing.T) {
 		leader := leaderOf(t, nodes)
 		leader.propose(memberHold(t, "host-0"))
 		isolate(t, nodes, leader.addr)
-		if _, waiting, err := leader.ChooseInTurn(t.Context(), vcpuQuestion(t, 1000, 1), cluster.Turn{For: time.Minute}); err == nil {
+		if _, waiting, err := leader.ChooseOrWait(t.Context(), vcpuQuestion(t, 1000, 1), cluster.WaitOptions{For: time.Minute}); err == nil {
 			t.Errorf("got the response %+v, want an error", waiting)
 		}
 		wantClaimsPaused(t, leaderOf(t, others(nodes, leader)), false)
@@ -324,7 +324,7 @@ func TestWaitingClaimAtLeaderWithBadDisk(t *testing.T) {
 				time.Sleep(waitqueue.RebuildFor)
 				spoil(disks[leader])
 				await(t, "the claim waits", func(context.Context) error {
-					_, _, err := other.ChooseInTurn(t.Context(), vcpuQuestion(t, 1, 1), cluster.Turn{For: time.Minute})
+					_, _, err := other.ChooseOrWait(t.Context(), vcpuQuestion(t, 1, 1), cluster.WaitOptions{For: time.Minute})
 					return err
 				})
 				if view, err := other.Read(t.Context(), cluster.Linearizable, 0); err != nil || view.QueueEmpty() {

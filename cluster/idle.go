@@ -9,7 +9,7 @@ import (
 
 // keepIdleLimits enforces the users' idle limits during a term.
 func (n *Node) keepIdleLimits(ctx context.Context) {
-	idle.Keep(ctx, idle.Config{
+	idle.Run(ctx, idle.Config{
 		State:   func() *tree.State { return n.replica.View().Tree },
 		Watched: n.live.Watched, HasJob: n.live.HasJob, Helps: n.live.Helps, Demand: n.live.Demand, SetSpared: n.live.SetSpared,
 		Write: n.appendLocal, Log: n.log, Observe: n.config.observe,

@@ -89,7 +89,7 @@ func TestWaitingJobMayChangeItsUser(t *testing.T) {
 			q.Choice.Consumers[0] = claimOfJob(user, "0000000a", "")
 			q.Choice.Consumers[0].Allocations = nil
 			q.Choice.For = time.Hour.Microseconds()
-			_, waiting, err := nodes[1].ChooseInTurn(cluster.WithOrigin(t.Context(), user), q, cluster.Turn{Ticket: ticket, For: time.Hour})
+			_, waiting, err := nodes[1].ChooseOrWait(cluster.WithOrigin(t.Context(), user), q, cluster.WaitOptions{Ticket: ticket, For: time.Hour})
 			return waiting, err
 		}
 		mustWait := func(user cluster.Origin, ticket string) string {

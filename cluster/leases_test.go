@@ -51,7 +51,7 @@ func TestLeasesAndHeartbeatsReachTheLeader(t *testing.T) {
 			}
 		}
 		for host, want := range map[tree.UUID]bool{live: false, dead: true} {
-			if p, _ := state.Find(tree.ByUUID(host)); state.Service().Out(p) != want {
+			if p, _ := state.Find(tree.ByUUID(host)); state.Service().IsOut(p) != want {
 				t.Errorf("the host %s is out of service: %t, want %t", p.Name(), !want, want)
 			}
 		}

@@ -46,9 +46,9 @@ func BenchmarkFreeLock(b *testing.B) {
 
 // standBy waits for a held lock until ctx ends.
 func standBy(ctx context.Context, b *testing.B, node *testNode, lock tree.UUID) {
-	turn := cluster.Turn{For: time.Hour}
+	turn := cluster.WaitOptions{For: time.Hour}
 	for {
-		r, waiting, err := node.ChooseInTurn(ctx, lockQuestion(b, lock), turn)
+		r, waiting, err := node.ChooseOrWait(ctx, lockQuestion(b, lock), turn)
 		if ctx.Err() != nil {
 			return
 		}

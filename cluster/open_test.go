@@ -13,7 +13,7 @@ func TestJoiningServerDoesNotBootstrap(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		n := start(t, 1, nil)[0]
 		stopAll(t, []*testNode{n})
-		if _, err := datadir.BeginAnew(n.config.DataDir, n.config.NodeID); err != nil {
+		if _, err := datadir.Reset(n.config.DataDir, n.config.NodeID); err != nil {
 			t.Fatal(err)
 		}
 		n.open()
@@ -49,7 +49,7 @@ func TestRolledBackOnlyCopyStaysDown(t *testing.T) {
 		node := startSupervised(t, 1, nil)[0]
 		node.stop()
 		dir := node.config.DataDir
-		if err := datadir.LeaveMark(dir, &datadir.DamageError{Path: dir, Reason: "it is an older copy", Forgotten: true}); err != nil {
+		if err := datadir.LeaveMark(dir, &datadir.CorruptionError{Path: dir, Reason: "it is an older copy", Forgotten: true}); err != nil {
 			t.Fatal(err)
 		}
 		node.open()

@@ -48,15 +48,15 @@ func (c *Config) quarantine(ctx context.Context, listen func() (peer.Network, er
 		if err != nil {
 			return err
 		}
-		if err := m.PlanAside(c.DataDir, clusterID); err != nil {
+		if err := m.PlanQuarantine(c.DataDir, clusterID); err != nil {
 			return err
 		}
 		if err := errors.Join(c.afterQuarantineStep("agreed"), m.Save(c.DataDir), c.afterQuarantineStep("planned")); err != nil {
 			return err
 		}
 	}
-	c.Logger.Warn("quarantining the corrupt data directory", "cause", m.Damage(), "to", c.path(m.Aside), "new", c.NodeID+"@"+m.Instance)
-	if err := m.MoveAside(c.DataDir, c.afterQuarantineStep); err != nil {
+	c.Logger.Warn("quarantining the corrupt data directory", "cause", m.Err(), "to", c.path(m.Aside), "new", c.NodeID+"@"+m.Instance)
+	if err := m.Quarantine(c.DataDir, c.afterQuarantineStep); err != nil {
 		return fmt.Errorf("quarantining %s: %w", c.DataDir, err)
 	}
 	id := datadir.Identity{Format: datadir.FormatPlain, NodeID: c.NodeID, Instance: m.Instance, ClusterID: m.ClusterID, Joining: true}
@@ -68,7 +68,7 @@ func (c *Config) quarantine(ctx context.Context, listen func() (peer.Network, er
 
 // afterQuarantineStep lets tests interrupt quarantine after the named step.
 func (c *Config) afterQuarantineStep(name string) error {
-	failpoint.Reach(failpoint.AsideStep)
+	failpoint.Reach(failpoint.QuarantineStep)
 	if c.quarantineHook == nil {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (c *Config) requestRebuild(ctx context.Context, listen func() (peer.Network
 		}
 		network.SetClusterID(hello.ClusterID)
 		callCtx, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
-		err = peers.Ask(callCtx, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: selfID, DataLost: true})
+		err = peers.Send(callCtx, addr, peer.VerbAdmin, roster.Admin{Op: "spare", ID: selfID, DataLost: true})
 		cancel()
 		if err == nil {
 			return hello.ClusterID, nil
@@ -142,7 +142,7 @@ func (n *Node) pruneQuarantined() {
 			return
 		}
 	}
-	old, err := datadir.TooMuchAside(n.config.DataDir)
+	old, err := datadir.ExcessQuarantineDirs(n.config.DataDir)
 	if err != nil {
 		n.log.Warn("cannot list quarantined directories", "error", err)
 		return

@@ -32,7 +32,7 @@ func (c *Config) verifyFiles() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := datadir.CheckLogIsThere(path, engine, id); err != nil {
+	if err := datadir.CheckLogExists(path, engine, id); err != nil {
 		return err
 	}
 	keys := atrest.NewRing(c.Keys.Keys())
@@ -46,5 +46,5 @@ func (c *Config) verifyFiles() (err error) {
 		return err
 	}
 	ctx := context.Background()
-	return errors.Join(log.Scrub(ctx, nil), snapshots.Scrub(ctx), snapshots.Cover(log))
+	return errors.Join(log.Scrub(ctx, nil), snapshots.Scrub(ctx), snapshots.CheckNoGap(log))
 }

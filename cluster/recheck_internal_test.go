@@ -42,7 +42,7 @@ func TestRecheckReadsEveryEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 		content = bytes.ReplaceAll(content, []byte("command 5"), []byte("command x"))
-		damage := &datadir.DamageError{Path: path, Reason: "a read failed"}
+		damage := &datadir.CorruptionError{Path: path, Reason: "a read failed"}
 		if err := errors.Join(os.WriteFile(path, content, 0o600), datadir.LeaveMark(c.DataDir, damage)); err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ func (s *Supervised) setTrouble(cause error, state string) { s.setBlocked(cause,
 // setBlocked is like setTrouble. If obstacle is not nil, it prevents the recovery, and counts for the code.
 func (s *Supervised) setBlocked(cause error, state string, obstacle error) {
 	prev := s.trouble.Load()
-	if damage := datadir.DamageIn(cause); damage != nil {
+	if damage := datadir.AsCorruption(cause); damage != nil {
 		cause = damage // names the file and the position
 	}
 	next := &Trouble{Cause: cause.Error(), State: state, Failures: s.starts.Failures, Since: time.Now(), err: cause, code: faultOf(errors.Join(obstacle, cause))}

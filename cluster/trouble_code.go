@@ -18,13 +18,13 @@ import (
 func faultOf(err error) fault.Code {
 	diskErr, isDisk := errors.AsType[*DiskError](err)
 	divergence, diverged := errors.AsType[*Divergence](err)
-	damage := datadir.DamageIn(err)
+	damage := datadir.AsCorruption(err)
 	switch {
 	case isDisk && (diskErr.ReadOnly || errors.Is(err, syscall.EROFS)):
 		return fault.DiskReadOnly
 	case errors.Is(err, syscall.EROFS):
 		return fault.WriteReadOnly
-	case errors.As(err, new(*audit.WriteError)), errors.As(err, new(*audit.DamageError)):
+	case errors.As(err, new(*audit.WriteError)), errors.As(err, new(*audit.CorruptionError)):
 		return fault.AuditFailed
 	case isDisk:
 		return fault.DiskFull

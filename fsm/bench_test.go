@@ -176,13 +176,13 @@ func BenchmarkSnapshotRead(b *testing.B) {
 		b.SetBytes(int64(len(written)))
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := ReadSnapshot(bytes.NewReader(written), tree.InTurn); err != nil {
+			if _, err := ReadSnapshot(bytes.NewReader(written), tree.RunInline); err != nil {
 				b.Fatal(err)
 			}
 		}
 		b.ReportMetric(float64(len(written))/float64(providers), "bytes/provider")
 		before := heapInUse()
-		v, err := ReadSnapshot(bytes.NewReader(written), tree.InTurn)
+		v, err := ReadSnapshot(bytes.NewReader(written), tree.RunInline)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -99,7 +99,7 @@ func applyBusy(b *testing.B, users int) {
 				at := n / together % len(entries)
 				if at == 0 {
 					b.StopTimer()
-					if err := j.m.Restore(bytes.NewReader(began), tree.InTurn); err != nil {
+					if err := j.m.Restore(bytes.NewReader(began), tree.RunInline); err != nil {
 						b.Fatal(err)
 					}
 					b.StartTimer()

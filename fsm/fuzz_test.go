@@ -125,7 +125,7 @@ func FuzzApply(f *testing.F) {
 	base := snapshot(f, j.m.View())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := New(nil)
-		if err := m.Restore(bytes.NewReader(base), tree.InTurn); err != nil {
+		if err := m.Restore(bytes.NewReader(base), tree.RunInline); err != nil {
 			t.Fatal(err)
 		}
 		before := m.View()
@@ -173,7 +173,7 @@ func FuzzReadSnapshot(f *testing.F) {
 		var v *View
 		var err error
 		b = withChecksum(b)
-		bounded(t, b, 16*snapshotChunkSize, func() { v, err = ReadSnapshot(bytes.NewReader(b), tree.InTurn) })
+		bounded(t, b, 16*snapshotChunkSize, func() { v, err = ReadSnapshot(bytes.NewReader(b), tree.RunInline) })
 		if err != nil {
 			return
 		}

@@ -121,7 +121,7 @@ func goldenOps() []tree.Op {
 		tree.SetHold{Consumer: uuid(20), For: 3_600_000_000, Lease: 30},
 		tree.EndHolds{Holds: []tree.EndedHold{{Consumer: uuid(20), Revision: 300}, {Consumer: uuid(21), Revision: 1}}},
 		tree.SetLimit{Project: "ml", Class: "PGPU", Amount: 10},
-		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: uuid(1), Every: 60, SilentSince: start}, {Provider: uuid(2)}}},
+		tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: uuid(1), Every: 60, SilentSince: start}, {Provider: uuid(2)}}},
 		tree.SetDetails{Consumer: uuid(20), Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py", Started: start},
 		tree.SetUserLimit{User: "ann", Class: "PGPU", Amount: 4},
 		tree.AddUser{Name: "ann", Project: "ml", Roles: []string{"user", "reader"}, Token: "default", Hash: tree.TokenHash{1, 31: 2}},
@@ -295,9 +295,9 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithPulses(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewSecondRules(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithHeartbeats(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
-		v, err := ReadSnapshot(bytes.NewReader(want), tree.InTurn)
+		v, err := ReadSnapshot(bytes.NewReader(want), tree.RunInline)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -433,8 +433,8 @@ func (h *history) op() tree.Op {
 	case 27:
 		return tree.SetLimit{Project: pick(h.r, "p", "q"), Class: h.class(), Amount: int64(h.r.Intn(12) - 1)}
 	case 28:
-		return tree.SetPulses{Pulses: some(h, 2, func() tree.PulseOf {
-			return tree.PulseOf{Provider: h.provider().UUID, Pulse: tree.Pulse{Every: pick(h.r, uint32(0), 60), SilentSince: pick(h.r, start, 0)}}
+		return tree.SetHeartbeats{Heartbeats: some(h, 2, func() tree.HeartbeatOf {
+			return tree.HeartbeatOf{Provider: h.provider().UUID, Heartbeat: tree.Heartbeat{Every: pick(h.r, uint32(0), 60), SilentSince: pick(h.r, start, 0)}}
 		})}
 	case 36:
 		if r, ok := choose(h.r, h.m.View().Tree.ExpiredClaims()); ok {

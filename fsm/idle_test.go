@@ -42,7 +42,7 @@ func TestSnapshotKeepsIdleNoticeAndStop(t *testing.T) {
 		if err := view.WriteSnapshot(&snapshot); err != nil {
 			t.Fatal(err)
 		}
-		back, err := ReadSnapshot(&snapshot, tree.InTurn)
+		back, err := ReadSnapshot(&snapshot, tree.RunInline)
 		if err != nil {
 			t.Fatal(err)
 		}

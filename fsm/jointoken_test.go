@@ -69,7 +69,7 @@ func TestJoinTokens(t *testing.T) {
 	}
 	// Snapshots include the tokens, and keep the older format if there are none.
 	kept := snapshot(t, j.m.View())
-	back, err := ReadSnapshot(bytes.NewReader(kept), tree.InTurn)
+	back, err := ReadSnapshot(bytes.NewReader(kept), tree.RunInline)
 	if err != nil || !reflect.DeepEqual(back.JoinTokens(), j.m.View().JoinTokens()) || len(back.JoinTokens()) != 1 {
 		t.Fatalf("read back %+v, %v", back, err)
 	}

@@ -254,7 +254,7 @@ func wantHalted(t *testing.T, m *Machine, before *View, index uint64, entry []by
 		t.Errorf("after the halt an entry gives %v, %v", results, later)
 	}
 	m.Advance(halt.Index + 2)
-	if err := m.Restore(bytes.NewReader(snapshot(t, New(nil).View())), tree.InTurn); !errors.Is(err, halt) {
+	if err := m.Restore(bytes.NewReader(snapshot(t, New(nil).View())), tree.RunInline); !errors.Is(err, halt) {
 		t.Errorf("after the halt a restore gives %v", err)
 	}
 	v := m.View()

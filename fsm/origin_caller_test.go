@@ -96,7 +96,7 @@ func TestRepeatedRequestOfAChangedAccount(t *testing.T) {
 		r := j.applyFrom([]*Origin{step.origin}, step.command)[0]
 		equal(t, "the code of "+step.name, rejectionCode(r), step.want)
 		equal(t, step.name+" is replayed", r.Replayed, step.replayed)
-		if err := j.m.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.InTurn); err != nil {
+		if err := j.m.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.RunInline); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -197,18 +197,18 @@ func TestRequestIDsBelongToUsersFromLevel9(t *testing.T) {
 	}
 	for n, level := range []int{LevelOwnHolds, LevelLab} {
 		j.level(level)
-		id, q := requestID(start, 100+n), Question{1}
+		id, q := requestID(start, 100+n), Fingerprint{1}
 		command := encoded(t, id, txn(tree.CreateTrait{Trait: "CUSTOM_" + strconv.Itoa(n)}))
-		send("ann", command, q.Note(id, command))
+		send("ann", command, q.Marker(id, command))
 		j.level(LevelLab)
 		for user, want := range map[string]bool{"ann": true, "bob": level < LevelLab} {
-			asked, _, err := j.m.View().For(user).Asked(id, q)
+			asked, _, err := j.m.View().ForUser(user).LookUpRequest(id, q)
 			request := fmt.Sprintf("a request of level %d, repeated by %s", level, user)
 			if err != nil {
 				t.Fatalf("%s: got %v, want no error", request, err)
 			}
 			equal(t, request+": replayed by Asked", asked.Replayed, want)
-			equal(t, request+": executed", j.m.View().For(user).Executed(id, command), want)
+			equal(t, request+": executed", j.m.View().ForUser(user).Executed(id, command), want)
 			equal(t, request+": replayed by Apply", send(user, command).Replayed, want)
 		}
 	}

@@ -8,29 +8,29 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A Question identifies a scheduling request: a claim for which the proposer chooses the providers. The
+// A Fingerprint identifies a scheduling request: a claim for which the proposer chooses the providers. The
 // log holds an ordinary claim, so the fingerprint stored under the request ID is that of the choice and
 // not of the request. The first choice is therefore accompanied by a marker ("note"): an empty command
-// whose ID is derived from the request ID, the Question and the choice's fingerprint. A stored result
-// for the marker proves which Question the request ID was used for. The marker takes up an entry in the
+// whose ID is derived from the request ID, the Fingerprint and the choice's hash. A stored result
+// for the marker proves which Fingerprint the request ID was used for. The marker takes up an entry in the
 // request table.
 //
 // A choice that loses a race with another change is rejected, and the rejection is stored like any
-// result. Each further attempt uses an ID derived from the request ID, the Question and the attempt
+// result. Each further attempt uses an ID derived from the request ID, the Fingerprint and the attempt
 // number. An attempt is proposed only after the previous one was rejected, so at most one is accepted,
 // whichever node proposes it.
 //
 // A client ends the attempts by sending a claim without consumers under the next ID. Leaders of 659cc6ac and
 // earlier go on after it, so during an upgrade a delayed attempt that has lost a race can still succeed.
 
-// NoteName is the name shown for a marker in lists of operations.
-const NoteName = "question"
+// MarkerOpName is the name shown for a marker in lists of operations.
+const MarkerOpName = "question"
 
-// Question is the fingerprint of a scheduling request.
-type Question [32]byte
+// Fingerprint is the hash of a scheduling request.
+type Fingerprint [32]byte
 
 // derive returns a request ID with the same timestamp and version as id, so both expire together.
-func (q Question) derive(id tree.UUID, purpose byte, data []byte) tree.UUID {
+func (q Fingerprint) derive(id tree.UUID, purpose byte, data []byte) tree.UUID {
 	b := append(append(append([]byte{purpose}, id[:]...), q[:]...), data...)
 	sum := sha256.Sum256(b)
 	derived := tree.UUID(sum[:16])
@@ -46,24 +46,24 @@ const (
 	deriveRetry  = 2
 )
 
-func (q Question) markerID(id tree.UUID, choice fingerprint) tree.UUID {
+func (q Fingerprint) markerID(id tree.UUID, choice fingerprint) tree.UUID {
 	return q.derive(id, deriveMarker, choice[:])
 }
 
-// Note returns the encoded marker that must be in the same entry as the first choice for a request ID.
+// Marker returns the encoded marker that must be in the same entry as the first choice for a request ID.
 // choice is the encoded command.
-func (q Question) Note(id tree.UUID, choice []byte) []byte {
+func (q Fingerprint) Marker(id tree.UUID, choice []byte) []byte {
 	c := &codec{}
 	c.command(&Command{RequestID: q.markerID(id, fingerprintOf(choice))})
 	return c.buf
 }
 
-// IsNote reports whether the command is a marker, the only kind of command without operations.
-func (cmd *Command) IsNote() bool { return len(cmd.Txn.Ops) == 0 }
+// IsMarker reports whether the command is a marker, the only kind of command without operations.
+func (cmd *Command) IsMarker() bool { return len(cmd.Txn.Ops) == 0 }
 
-// For returns the view in which Asked, Executed and HasReceipt also find the requests of the given user. From
+// ForUser returns the view in which LookUpRequest, Executed and HasReceipt also find the requests of the given user. From
 // tree.RulesFifth on, a request ID belongs to the user in its command's origin.
-func (v *View) For(user string) *View {
+func (v *View) ForUser(user string) *View {
 	if user == "" {
 		return v
 	}
@@ -72,11 +72,11 @@ func (v *View) For(user string) *View {
 	return &personal
 }
 
-// Asked looks up a scheduling request. It returns either its result, which may be a rejection of the
+// LookUpRequest looks up a scheduling request. It returns either its result, which may be a rejection of the
 // ID, or the ID to use for the next attempt. If next equals id, the choice must be proposed together
-// with its Note. If a client has ended the attempts, the result is a rejection, and next is the ID that
+// with its Marker. If a client has ended the attempts, the result is a rejection, and next is the ID that
 // the client used for that.
-func (v *View) Asked(id tree.UUID, q Question) (result *Result, next tree.UUID, err error) {
+func (v *View) LookUpRequest(id tree.UUID, q Fingerprint) (result *Result, next tree.UUID, err error) {
 	reject := func(e *tree.Error) (*Result, tree.UUID, error) {
 		return &Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: e}, id, nil
 	}
@@ -130,8 +130,8 @@ func (v *View) Executed(id tree.UUID, encoded []byte) bool {
 	return stored.fingerprint == fp || stored.fingerprint == fp.xor(v.userMask)
 }
 
-// Unused reports whether no command has been executed under the request ID, and one still can be.
-func (v *View) Unused(id tree.UUID) bool {
+// IsUnusedID reports whether no command has been executed under the request ID, and one still can be.
+func (v *View) IsUnusedID(id tree.UUID) bool {
 	stored, rejected := v.lookup(id)
 	return stored == nil && rejected == nil
 }
@@ -146,14 +146,14 @@ func (v *View) lookup(id tree.UUID) (*storedResult, *tree.Error) {
 	}
 	_, _, rejected := v.find(id, fingerprint{})
 	if rejected != nil && rejected.Code == tree.CodeRequestIDInFuture {
-		return nil, nil // log time does not advance while the log is idle; see TooEarly
+		return nil, nil // log time does not advance while the log is idle; see RejectFutureID
 	}
 	return nil, rejected
 }
 
-// TooEarly returns the rejection of a request ID that is too far ahead of now, or nil. Asked cannot
+// RejectFutureID returns the rejection of a request ID that is too far ahead of now, or nil. LookUpRequest cannot
 // check this, because a view knows only the time of its last entry.
-func (v *View) TooEarly(id tree.UUID, now tree.Time) *tree.Error {
+func (v *View) RejectFutureID(id tree.UUID, now tree.Time) *tree.Error {
 	later := *v
 	later.logTime = max(v.logTime, now)
 	if _, _, rejected := later.find(id, fingerprint{}); rejected != nil && rejected.Code == tree.CodeRequestIDInFuture {

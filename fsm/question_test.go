@@ -8,15 +8,15 @@ import (
 )
 
 // choose proposes a choice for a scheduling request, with its marker.
-func (j *testLog) choose(id tree.UUID, q Question, ops ...tree.Op) Result {
+func (j *testLog) choose(id tree.UUID, q Fingerprint, ops ...tree.Op) Result {
 	j.t.Helper()
-	answer, next, err := j.m.View().Asked(id, q)
+	answer, next, err := j.m.View().LookUpRequest(id, q)
 	if answer != nil || err != nil {
 		j.t.Fatalf("%v, %v: there is an answer already", answer, err)
 	}
 	commands := [][]byte{encoded(j.t, next, tree.Txn{Ops: ops})}
 	if next == id {
-		commands = append(commands, q.Note(id, commands[0]))
+		commands = append(commands, q.Marker(id, commands[0]))
 	}
 	return j.apply(commands...)[0]
 }
@@ -26,7 +26,7 @@ func (j *testLog) choose(id tree.UUID, q Question, ops ...tree.Op) Result {
 func TestAsked(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, other, id := Question{1}, Question{2}, j.id()
+	q, other, id := Fingerprint{1}, Fingerprint{2}, j.id()
 	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
 	little := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}
 
@@ -34,7 +34,7 @@ func TestAsked(t *testing.T) {
 		wantRejection(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
 	}
 	// Two leaders may propose the next one.
-	_, next, err := j.m.View().Asked(id, q)
+	_, next, err := j.m.View().LookUpRequest(id, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,22 +47,22 @@ func TestAsked(t *testing.T) {
 
 	check := func() {
 		t.Helper()
-		again, _, err := j.m.View().Asked(id, q)
+		again, _, err := j.m.View().LookUpRequest(id, q)
 		if err != nil || again == nil {
 			t.Fatalf("got %+v, %v; want %+v", again, err, first)
 		}
 		equal(t, "replayed", again.Replayed, true)
 		equal(t, "index", again.Index, first.Index)
 		equal(t, "revision", again.Revision, first.Revision)
-		if again, _, err = j.m.View().Asked(id, other); err != nil || again == nil {
-			t.Fatalf("Asked() with another request under the same ID = %+v, %v; want a result", again, err)
+		if again, _, err = j.m.View().LookUpRequest(id, other); err != nil || again == nil {
+			t.Fatalf("LookUpRequest() with another request under the same ID = %+v, %v; want a result", again, err)
 		}
 		wantRejection(t, *again, tree.CodeRequestIDReused)
 		wantRejection(t, j.apply(encoded(t, id, tree.Txn{Ops: []tree.Op{little}}))[0], tree.CodeRequestIDReused)
 	}
 	check()
 	restored := New(nil)
-	if err := restored.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.InTurn); err != nil {
+	if err := restored.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	j.m = restored
@@ -72,9 +72,9 @@ func TestAsked(t *testing.T) {
 	for _, op := range []tree.Op{much, late} {
 		used := j.id()
 		j.apply(encoded(t, used, tree.Txn{Ops: []tree.Op{op}}))
-		answer, _, err := j.m.View().Asked(used, q)
+		answer, _, err := j.m.View().LookUpRequest(used, q)
 		if err != nil || answer == nil {
-			t.Fatalf("Asked() with the ID of an ordinary claim = %+v, %v; want a result", answer, err)
+			t.Fatalf("LookUpRequest() with the ID of an ordinary claim = %+v, %v; want a result", answer, err)
 		}
 		wantRejection(t, *answer, tree.CodeRequestIDReused)
 	}
@@ -84,13 +84,13 @@ func TestAsked(t *testing.T) {
 func TestAskedAfterAttemptsWereEnded(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, id := Question{1}, j.id()
+	q, id := Fingerprint{1}, j.id()
 	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
 	wantRejection(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
 	wantRejection(t, j.choose(id, q, tree.Claim{}), tree.CodeInvalid)
-	result, _, err := j.m.View().Asked(id, q)
+	result, _, err := j.m.View().LookUpRequest(id, q)
 	if err != nil || result == nil {
-		t.Fatalf("Asked() = %+v, %v; want a rejection", result, err)
+		t.Fatalf("LookUpRequest() = %+v, %v; want a rejection", result, err)
 	}
 	wantRejection(t, *result, tree.CodeRequestIDReused)
 }
@@ -99,7 +99,7 @@ func TestAskedAfterAttemptsWereEnded(t *testing.T) {
 func TestAskedWithExpiredID(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, id := Question{1}, j.id()
+	q, id := Fingerprint{1}, j.id()
 	if r := j.choose(id, q, tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}); r.Refused != nil {
 		t.Fatalf("the claim that fits was rejected: %v", r.Refused)
 	}
@@ -111,9 +111,9 @@ func TestAskedWithExpiredID(t *testing.T) {
 			of.floor = oldest.Key
 		}
 	}
-	answer, _, err := v.Asked(id, q)
+	answer, _, err := v.LookUpRequest(id, q)
 	if err != nil || answer == nil {
-		t.Fatalf("Asked() with an expired ID = %+v, %v; want a result", answer, err)
+		t.Fatalf("LookUpRequest() with an expired ID = %+v, %v; want a result", answer, err)
 	}
 	wantRejection(t, *answer, tree.CodeRequestIDExpired)
 }

@@ -26,7 +26,7 @@ func TestQueueMark(t *testing.T) {
 	used := j.markQueue(EncodeQueueUsed())
 	equal(t, "empty after a use", used.QueueEmpty(), false)
 	equal(t, "empty after a report from before the use", j.markQueue(EncodeQueueEmpty(before.Index)).QueueEmpty(), false)
-	if err := j.m.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.InTurn); err != nil {
+	if err := j.m.Restore(bytes.NewReader(snapshot(t, j.m.View())), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	equal(t, "empty after a snapshot and that report", j.markQueue(EncodeQueueEmpty(before.Index)).QueueEmpty(), false)

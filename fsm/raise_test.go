@@ -82,7 +82,7 @@ func unraised(t *testing.T, v *View, index, generations uint64) [32]byte {
 	t.Helper()
 	meta := v.Tree.Meta()
 	meta.Revision += index
-	b := tree.NewBuilder(meta, tree.InTurn)
+	b := tree.NewBuilder(meta, tree.RunInline)
 	for r := range v.Tree.ClassRecords() {
 		b.AddClass(r)
 	}

@@ -3,11 +3,11 @@ package fsm
 import "github.com/treenode/treenode/fsm/tree"
 
 // A Receipt records a stage of a request that is not a transaction, such as the removal of a member,
-// so that any node recognizes a repetition. It is a marker, like a Question's: a command without
+// so that any node recognizes a repetition. It is a marker, like a scheduling request's: a command without
 // operations, whose only effect is its entry in the request table.
 type Receipt byte
 
-// The stages of a request. The numbers are also domain separators for Question.derive.
+// The stages of a request. The numbers are also domain separators for Fingerprint.derive.
 const (
 	// ReceiptBegun precedes the request's effect. It is stored under the request ID itself, so it
 	// is rejected if the ID has expired or belongs to another request.
@@ -23,7 +23,7 @@ const ReceiptName = "receipt"
 
 // Command returns the marker for the request with the given ID and fingerprint.
 func (r Receipt) Command(id tree.UUID, request [32]byte) Command {
-	derived := Question(request).derive(id, byte(r), nil)
+	derived := Fingerprint(request).derive(id, byte(r), nil)
 	// The precondition only makes the command's fingerprint depend on the request's.
 	txn := tree.Txn{Preconditions: []tree.Precondition{{Kind: tree.ConsumerAbsent, Consumer: derived}}}
 	if r == ReceiptBegun {
@@ -37,7 +37,7 @@ func (cmd *Command) MarkerName() string {
 	if len(cmd.Txn.Preconditions) > 0 {
 		return ReceiptName
 	}
-	return NoteName
+	return MarkerOpName
 }
 
 // HasReceipt reports whether the receipt of a request is stored.

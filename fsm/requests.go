@@ -32,7 +32,7 @@ const (
 // command run twice.
 type requestTable struct {
 	byID   persistent.Ledger[tree.UUID, *storedResult]
-	line   persistent.Line
+	line   persistent.Lineage
 	writer *persistent.Edit // for the entry being applied
 	bytes  int
 	floor  tree.UUID
@@ -40,7 +40,7 @@ type requestTable struct {
 
 func newRequestTable() requestTable {
 	byID := persistent.NewLedger[tree.UUID, *storedResult](tree.SearchUUID, tree.SearchUUID)
-	return requestTable{byID: byID, line: persistent.NewLine(), writer: &persistent.Edit{}}
+	return requestTable{byID: byID, line: persistent.NewLineage(), writer: &persistent.Edit{}}
 }
 
 // edit returns a writable successor of r. r itself is unaffected by its writes.

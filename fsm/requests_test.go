@@ -292,7 +292,7 @@ func TestMemorySurvivesSnapshots(t *testing.T) {
 		t.Fatalf("floor %s, %d bytes", before.requests.floor, before.requests.bytes)
 	}
 	restored := New(nil)
-	if err := restored.Restore(bytes.NewReader(snapshot(t, before)), tree.InTurn); err != nil {
+	if err := restored.Restore(bytes.NewReader(snapshot(t, before)), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	j.m = restored

@@ -164,7 +164,7 @@ func BenchmarkScale(b *testing.B) {
 		j = nil
 		before := heapInUse()
 		began = time.Now()
-		v, err := ReadSnapshot(bytes.NewReader(written), tree.InTurn)
+		v, err := ReadSnapshot(bytes.NewReader(written), tree.RunInline)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -194,7 +194,7 @@ func scaleSearch(b *testing.B, s *tree.State, providers int) time.Duration {
 		if err != nil {
 			b.Fatal(err)
 		}
-		for c := new(candidates.Candidate); search.Into(c); {
+		for c := new(candidates.Candidate); search.NextInto(c); {
 			n++
 		}
 		times[i] = time.Since(began)

@@ -160,14 +160,14 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 	s := e.Shift
 	v.logTime, v.timeSet = max(e.At, old.logTime+s.By), TimeSet{v.Index, e.At, s.By, old.Tree.Revision() + 1}
 
-	v.ticketKey.UnsignedUntil = s.Of(old.ticketKey.UnsignedUntil) // it is compared with the starts of claims
+	v.ticketKey.UnsignedUntil = s.Apply(old.ticketKey.UnsignedUntil) // it is compared with the starts of claims
 	v.joinTokens = slices.Clone(old.joinTokens)
 	for i := range v.joinTokens {
 		t := &v.joinTokens[i]
 		if t.Made >= s.Since {
-			t.Expires = s.Of(t.Expires)
+			t.Expires = s.Apply(t.Expires)
 		}
-		t.Made, t.Used = s.Of(t.Made), s.Of(t.Used)
+		t.Made, t.Used = s.Apply(t.Made), s.Apply(t.Used)
 	}
 
 	v.resumes, v.graces = slices.Clone(old.resumes), slices.Clone(old.graces)
@@ -186,13 +186,13 @@ func (v *View) setTime(old *View, e *Entry, batch *tree.Batch) (Result, error) {
 		v.addResume(resume{at: v.logTime - s.By, step: s.By, since: s.Since, revision: s.Revision})
 	}
 	for i, r := range v.resumes {
-		v.resumes[i].at = s.Of(r.at)
-		v.resumes[i].since = min(s.Of(r.since), v.logTime) // a correction can go TimeTolerance too far back
+		v.resumes[i].at = s.Apply(r.at)
+		v.resumes[i].since = min(s.Apply(r.since), v.logTime) // a correction can go TimeTolerance too far back
 		v.resumes[i].confirmed = r.confirmed || s.By > 0
 	}
 	for i, g := range v.graces {
 		if g.from >= s.Since {
-			v.graces[i].from, v.graces[i].until = s.Of(g.from), s.Of(g.until)
+			v.graces[i].from, v.graces[i].until = s.Apply(g.from), s.Apply(g.until)
 		}
 	}
 	if s.By > 0 && s.Revision > 0 { // the older claims may be overdue now

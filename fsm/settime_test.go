@@ -44,7 +44,7 @@ func TestSetTime(t *testing.T) {
 	j.mustApply(claimOf(102, 2))
 	j.mustApply(claimOf(103, 1), tree.SetHold{Consumer: uuid(103), For: int64(minute)})
 	before, restored := j.m.View(), New(nil)
-	if err := restored.Restore(bytes.NewReader(snapshot(t, before)), tree.InTurn); err != nil {
+	if err := restored.Restore(bytes.NewReader(snapshot(t, before)), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	clock := j.at - wrongBy
@@ -137,7 +137,7 @@ func uncertaintyOf(v *View, n int) tree.Time {
 func TestSnapshotKeepsProvisionalTime(t *testing.T) {
 	j := resumedAheadAt(t, LevelJobs)
 	before := j.m.View()
-	after, err := ReadSnapshot(bytes.NewReader(snapshot(t, before)), tree.InTurn)
+	after, err := ReadSnapshot(bytes.NewReader(snapshot(t, before)), tree.RunInline)
 	if err != nil {
 		t.Fatal(err)
 	}

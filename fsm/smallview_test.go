@@ -10,7 +10,7 @@ import (
 // corrupt at every byte. The golden snapshot is made from it, so it must not change.
 func smallView(t testing.TB) *View {
 	t.Helper()
-	b := tree.NewBuilder(tree.Meta{Revision: 700, NextProvider: 4, NextClass: 10002, NextTrait: 10002}, tree.InTurn)
+	b := tree.NewBuilder(tree.Meta{Revision: 700, NextProvider: 4, NextClass: 10002, NextTrait: 10002}, tree.RunInline)
 	b.AddClass(tree.TermRecord{Number: 10000, Name: "CUSTOM_GOLD", Created: start, Updated: start + 1})
 	b.AddClass(tree.TermRecord{Number: 10001, Name: "CUSTOM_SILVER", Created: start, Updated: start})
 	b.AddTrait(tree.TermRecord{Number: 10000, Name: "CUSTOM_FAST", Created: start, Updated: start})
@@ -59,17 +59,17 @@ func smallViewSecondRules(t testing.TB) *View {
 	v := smallView(t)
 	meta := v.Tree.Meta()
 	meta.Rules = tree.RulesSecond
-	b := tree.NewBuilder(meta, tree.InTurn)
+	b := tree.NewBuilder(meta, tree.RunInline)
 	for c := range v.Tree.ClassRecords() {
 		b.AddClass(c)
 	}
 	for r := range v.Tree.TraitRecords() {
 		b.AddTrait(r)
 	}
-	b.AddGoneProvider(tree.GoneRecord{UUID: uuid(2), Generation: 300})
-	b.AddGoneProvider(tree.GoneRecord{Newer: true, UUID: uuid(1), Generation: 4})
-	b.AddGoneConsumer(tree.GoneRecord{UUID: uuid(20), Generation: 1})
-	b.AddGoneConsumer(tree.GoneRecord{Newer: true, UUID: uuid(22), Generation: 2})
+	b.AddProviderTombstone(tree.TombstoneRecord{UUID: uuid(2), Generation: 300})
+	b.AddProviderTombstone(tree.TombstoneRecord{Newer: true, UUID: uuid(1), Generation: 4})
+	b.AddConsumerTombstone(tree.TombstoneRecord{UUID: uuid(20), Generation: 1})
+	b.AddConsumerTombstone(tree.TombstoneRecord{Newer: true, UUID: uuid(22), Generation: 2})
 	state, err := b.Build()
 	if err != nil {
 		t.Fatal(err)
@@ -128,11 +128,11 @@ func smallViewWithLimits(t testing.TB) *View {
 	return v
 }
 
-// smallViewWithPulses is smallViewWithLimits with agents, one of which is silent.
-func smallViewWithPulses(t testing.TB) *View {
+// smallViewWithHeartbeats is smallViewWithLimits with agents, one of which is silent.
+func smallViewWithHeartbeats(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithLimits(t)
-	state, _, err := v.Tree.Apply(start+3, tree.Txn{Ops: []tree.Op{tree.SetPulses{Pulses: []tree.PulseOf{
+	state, _, err := v.Tree.Apply(start+3, tree.Txn{Ops: []tree.Op{tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{
 		{Provider: uuid(1), Every: 60, SilentSince: start}, {Provider: uuid(3), Every: 10},
 	}}}}, nil)
 	if err != nil {
@@ -142,10 +142,10 @@ func smallViewWithPulses(t testing.TB) *View {
 	return v
 }
 
-// smallViewWithPeople is smallViewWithPulses with details of a consumer and limits of users.
+// smallViewWithPeople is smallViewWithHeartbeats with details of a consumer and limits of users.
 func smallViewWithPeople(t testing.TB) *View {
 	t.Helper()
-	v := smallViewWithPulses(t)
+	v := smallViewWithHeartbeats(t)
 	ops := []tree.Op{
 		tree.SetUserLimit{User: "user", Class: "CUSTOM_GOLD", Amount: 4}, tree.SetUserLimit{User: tree.EveryUser, Class: "CUSTOM_GOLD", Amount: 2},
 		tree.SetUserLimit{User: "ann", Class: tree.DurationClass, Amount: 3600},

@@ -73,7 +73,7 @@ func TestSnapshotRoundTrips(t *testing.T) {
 		}
 		m := New(nil)
 		// A reader that gives one byte at a time, as a network may.
-		if err := m.Restore(iotest.OneByteReader(bytes.NewReader(b)), tree.InTurn); err != nil {
+		if err := m.Restore(iotest.OneByteReader(bytes.NewReader(b)), tree.RunInline); err != nil {
 			t.Fatal(err)
 		}
 		wantSameView(t, before, m.View())
@@ -85,7 +85,7 @@ func TestSnapshotRoundTrips(t *testing.T) {
 		}
 	}
 	v := smallView(t)
-	back, err := ReadSnapshot(bytes.NewReader(snapshot(t, v)), tree.InTurn)
+	back, err := ReadSnapshot(bytes.NewReader(snapshot(t, v)), tree.RunInline)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestRestoreReplacesEverything(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
 	v := smallView(t)
-	if err := j.m.Restore(bytes.NewReader(snapshot(t, v)), tree.InTurn); err != nil {
+	if err := j.m.Restore(bytes.NewReader(snapshot(t, v)), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	wantSameView(t, v, j.m.View())
@@ -158,7 +158,7 @@ func TestDeterministicBytes(t *testing.T) {
 	straight := log(a, func() *Machine { return a })
 	restored := log(b, func() *Machine {
 		m := New(nil)
-		if err := m.Restore(bytes.NewReader(snapshot(t, b.View())), tree.InTurn); err != nil {
+		if err := m.Restore(bytes.NewReader(snapshot(t, b.View())), tree.RunInline); err != nil {
 			t.Fatal(err)
 		}
 		return m
@@ -211,7 +211,7 @@ func TestWriteWhileApplying(t *testing.T) {
 				}
 				var b bytes.Buffer
 				err = errors.Join(err, c.view.WriteSnapshot(&b))
-				v, readErr := ReadSnapshot(&b, tree.InTurn)
+				v, readErr := ReadSnapshot(&b, tree.RunInline)
 				if err = errors.Join(err, readErr); err == nil && v.Digest() != c.digest {
 					err = fmt.Errorf("index %d: what was written is not what was captured", c.view.Index)
 				}
@@ -260,7 +260,7 @@ func TestLargeRecord(t *testing.T) {
 		t.Fatalf("the snapshot has %d bytes only", len(b))
 	}
 	m := New(nil)
-	if err := m.Restore(bytes.NewReader(b), tree.InTurn); err != nil {
+	if err := m.Restore(bytes.NewReader(b), tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	wantSameView(t, j.m.View(), m.View())
@@ -300,7 +300,7 @@ func TestReadErrorsAreReturned(t *testing.T) {
 	b := snapshot(t, smallView(t))
 	for n := range len(b) + 1 {
 		from := io.MultiReader(bytes.NewReader(b[:n]), iotest.ErrReader(broken))
-		if _, err := ReadSnapshot(from, tree.InTurn); err == nil || n < len(b) && !errors.Is(err, broken) {
+		if _, err := ReadSnapshot(from, tree.RunInline); err == nil || n < len(b) && !errors.Is(err, broken) {
 			t.Fatalf("a disk broken after %d of %d bytes: %v", n, len(b), err)
 		}
 	}

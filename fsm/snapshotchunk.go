@@ -20,11 +20,11 @@ type chunkReader struct {
 	chunk    []byte
 	offset   int // read position in chunk
 	sum      *SnapshotSum
-	runTask  tree.Beside
+	runTask  tree.TaskRunner
 	waitHash func() // waits until chunk has been hashed
 }
 
-func newChunkReader(from io.Reader, runTask tree.Beside) *chunkReader {
+func newChunkReader(from io.Reader, runTask tree.TaskRunner) *chunkReader {
 	return &chunkReader{from: from, sum: NewSnapshotSum(), runTask: runTask, waitHash: func() {}}
 }
 

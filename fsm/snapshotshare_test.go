@@ -26,7 +26,7 @@ func TestRestoredDetailsShareStrings(t *testing.T) {
 	if err := (&View{Tree: state}).WriteSnapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	restored, err := ReadSnapshot(&snapshot, tree.InTurn)
+	restored, err := ReadSnapshot(&snapshot, tree.RunInline)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestRestoringAggregatesAllocatesLittle(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if _, err := ReadSnapshot(&snapshot, tree.InTurn); err != nil {
+	if _, err := ReadSnapshot(&snapshot, tree.RunInline); err != nil {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)

@@ -16,7 +16,7 @@ func TestFirstTicketKeyLasts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	v, err := ReadSnapshot(bytes.NewReader(snapshot(t, m.View())), tree.InTurn)
+	v, err := ReadSnapshot(bytes.NewReader(snapshot(t, m.View())), tree.RunInline)
 	if err == nil {
 		v, err = v.Raised(Raise{Index: 1})
 	}

@@ -20,7 +20,7 @@ type View struct {
 	graces          []grace  // never changed
 	resumes         []resume // oldest first; never changed
 	timeSet         TimeSet
-	userMask        fingerprint // see For
+	userMask        fingerprint // see ForUser
 }
 
 // Remembered returns the number and total size of the results stored for retries.

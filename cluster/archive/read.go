@@ -26,7 +26,7 @@ type Content struct {
 
 // Verify reads a whole archive and checks its checksums and those of the snapshot,
 // without building the state, in constant memory. An error about the content wraps
-// ErrDamaged or ErrVersion; any other comes from the reader.
+// ErrCorrupt or ErrVersion; any other comes from the reader.
 func Verify(from io.Reader) (Content, error) {
 	r := newReader(from)
 	c, err := r.readArchive(func(snapshot io.Reader) error {
@@ -45,7 +45,7 @@ func Read(from io.Reader) (Content, *fsm.View, error) {
 	r := newReader(from)
 	var v *fsm.View
 	c, err := r.readArchive(func(snapshot io.Reader) (err error) {
-		v, err = fsm.ReadSnapshot(snapshot, tree.InTurn)
+		v, err = fsm.ReadSnapshot(snapshot, tree.RunInline)
 		return err
 	})
 	if err == nil {
@@ -117,9 +117,9 @@ func (r *reader) classify(err error) error {
 	case r.sourceErr != nil:
 		return fmt.Errorf("reading the archive: %w", r.sourceErr)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: it is truncated after %d bytes", ErrDamaged, r.bytes)
+		return fmt.Errorf("%w: it is truncated after %d bytes", ErrCorrupt, r.bytes)
 	}
-	return fmt.Errorf("%w: %w", ErrDamaged, err)
+	return fmt.Errorf("%w: %w", ErrCorrupt, err)
 }
 
 func (r *reader) readFull(b []byte) error {

@@ -55,7 +55,7 @@ func TestRecords(t *testing.T) {
 	keys := parseKeys(t, keyLine("new", 1), keyLine("old", 2))
 	k := keys.Active()
 	for _, text := range []string{"", "x", strings.Repeat("payload", 1000)} {
-		b := append([]byte("head"), make([]byte, Lead)...)
+		b := append([]byte("head"), make([]byte, PrefixLen)...)
 		sealed, err := k.Seal(append(b, text...), 4, []byte("entry 7"))
 		if err != nil {
 			t.Fatal(err)
@@ -87,8 +87,8 @@ func TestRecords(t *testing.T) {
 			record[at] ^= 4
 		}
 	}
-	one, err1 := k.Seal(make([]byte, Lead+3), 0, nil) //nolint:gosec // the buffer is no nonce
-	two, err2 := k.Seal(make([]byte, Lead+3), 0, nil) //nolint:gosec // the buffer is no nonce
+	one, err1 := k.Seal(make([]byte, PrefixLen+3), 0, nil) //nolint:gosec // the buffer is no nonce
+	two, err2 := k.Seal(make([]byte, PrefixLen+3), 0, nil) //nolint:gosec // the buffer is no nonce
 	if err1 != nil || err2 != nil || bytes.Equal(one, two) {
 		t.Error("the same twice is sealed alike")
 	}
@@ -127,9 +127,9 @@ func open(sealed []byte, keys *Keys, context string) ([]byte, error) {
 
 func headerLen(t testing.TB, sealed []byte) int {
 	t.Helper()
-	_, size, ok, err := StreamHead(sealed[:min(len(sealed), StreamHeadMax)])
+	_, size, ok, err := ParseStreamHeader(sealed[:min(len(sealed), MaxStreamHeaderLen)])
 	if !ok || err != nil {
-		t.Fatalf("StreamHead() = %t, %v; want a header", ok, err)
+		t.Fatalf("ParseStreamHeader() = %t, %v; want a header", ok, err)
 	}
 	return size
 }

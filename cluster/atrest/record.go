@@ -13,11 +13,11 @@ var ErrForged = errors.New("decryption failed: the data was altered")
 
 const (
 	tagLen = 16
-	// Lead is the length of a sealed record's prefix: the key's ID and a 24-byte
+	// PrefixLen is the length of a sealed record's prefix: the key's ID and a 24-byte
 	// nonce.
-	Lead = IDLen + 24
+	PrefixLen = IDLen + 24
 	// Overhead is how much longer a sealed record is than its plaintext.
-	Overhead = Lead + tagLen
+	Overhead = PrefixLen + tagLen
 )
 
 // recordKey is an XAES-256-GCM key.
@@ -61,18 +61,18 @@ func (r *recordKey) cipherFor(nonce []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// Seal encrypts b[at+Lead:] in place, bound to context, and returns the extended
-// slice. It writes the key's ID and a nonce to b[at:at+Lead], which the caller must
+// Seal encrypts b[at+PrefixLen:] in place, bound to context, and returns the extended
+// slice. It writes the key's ID and a nonce to b[at:at+PrefixLen], which the caller must
 // reserve, and appends a tag. It does not reallocate if b has capacity for the tag.
 func (k *Key) Seal(b []byte, at int, context []byte) ([]byte, error) {
 	copy(b[at:], k.ref.ID[:])
-	nonce := b[at+IDLen : at+Lead]
+	nonce := b[at+IDLen : at+PrefixLen]
 	_, _ = rand.Read(nonce) // crashes instead of returning an error
 	aead, err := k.recordCipher(nonce)
 	if err != nil {
 		return nil, err
 	}
-	return aead.Seal(b[:at+Lead], nonce[12:], b[at+Lead:], context), nil
+	return aead.Seal(b[:at+PrefixLen], nonce[12:], b[at+PrefixLen:], context), nil
 }
 
 // SealedBy returns the ID of the key that sealed a record, or false if the record
@@ -90,7 +90,7 @@ func (k *Key) Open(record, context []byte) ([]byte, error) {
 	if id, ok := SealedBy(record); !ok || id != k.ref.ID {
 		return nil, ErrForged
 	}
-	nonce, sealed := record[IDLen:Lead], record[Lead:]
+	nonce, sealed := record[IDLen:PrefixLen], record[PrefixLen:]
 	aead, err := k.recordCipher(nonce)
 	if err != nil {
 		return nil, err

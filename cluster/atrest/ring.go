@@ -78,7 +78,7 @@ func (r *Ring) Replace(next *Keys) error {
 		return fmt.Errorf("the active key %v is missing from the key file: to change keys, add the new key as the first line, and keep the old key until no data needs it", active.ref)
 	}
 	for user, keysInUse := range r.users {
-		if err := next.Need(user, keysInUse()...); err != nil {
+		if err := next.Require(user, keysInUse()...); err != nil {
 			return err
 		}
 	}

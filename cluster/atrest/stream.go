@@ -26,8 +26,8 @@ const (
 	saltLen        = 32
 	chunkLen       = 64 << 10
 	fixedHeaderLen = len(streamMagic) + 1 + IDLen + 1
-	// StreamHeadMax is the maximum length of a stream's header.
-	StreamHeadMax       = fixedHeaderLen + NameLenMax + saltLen + crc32.Size
+	// MaxStreamHeaderLen is the maximum length of a stream's header.
+	MaxStreamHeaderLen  = fixedHeaderLen + NameLenMax + saltLen + crc32.Size
 	lastChunkFlagOffset = 11 // position of the nonce byte that marks the last chunk
 )
 
@@ -80,7 +80,7 @@ type Writer struct {
 // NewWriter starts a sealed stream on w, bound to a context that the reader must
 // also supply. The stream is incomplete until Close.
 func NewWriter(w io.Writer, k *Key, context string) (*Writer, error) {
-	header := append(make([]byte, 0, StreamHeadMax), streamMagic...)
+	header := append(make([]byte, 0, MaxStreamHeaderLen), streamMagic...)
 	header = append(append(header, streamVersion), k.ref.ID[:]...)
 	header = append(append(header, byte(len(k.ref.Name))), k.ref.Name...) //nolint:gosec // at most NameLenMax
 	salt := make([]byte, saltLen)
@@ -133,11 +133,11 @@ func (w *Writer) Close() error {
 	return w.err
 }
 
-// StreamHead parses a stream's header from its first StreamHeadMax bytes, or from
+// ParseStreamHeader parses a stream's header from its first MaxStreamHeaderLen bytes, or from
 // all of it if it is shorter. It returns the stream's key and the header's size, or
 // sealed false if the stream is not sealed. An error means that the header is
 // corrupt or has an unknown version.
-func StreamHead(header []byte) (ref Ref, size int, sealed bool, err error) {
+func ParseStreamHeader(header []byte) (ref Ref, size int, sealed bool, err error) {
 	if !bytes.HasPrefix(header, []byte(streamMagic)) {
 		return Ref{}, 0, false, nil
 	}
@@ -190,19 +190,19 @@ func Open(r io.Reader, keys *Keys, context string) (io.Reader, error) {
 // It returns a *MissingKeyError if the key is absent, and another error if r is not
 // a valid sealed stream.
 func NewReader(r io.Reader, keys *Keys, context string) (*Reader, error) {
-	header := make([]byte, StreamHeadMax)
+	header := make([]byte, MaxStreamHeaderLen)
 	n, err := io.ReadFull(r, header)
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	ref, size, sealed, err := StreamHead(header[:n])
+	ref, size, sealed, err := ParseStreamHeader(header[:n])
 	switch {
 	case err != nil:
 		return nil, err
 	case !sealed:
 		return nil, errors.New("the data is not encrypted")
 	}
-	if err := keys.Need("", ref); err != nil {
+	if err := keys.Require("", ref); err != nil {
 		return nil, err
 	}
 	c, err := keys.Find(ref.ID).newChunkCipher(header[:size], context)

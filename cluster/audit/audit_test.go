@@ -552,7 +552,7 @@ func TestOpenRejectsForeignOrCorruptAudit(t *testing.T) {
 	w.add(1, 1, 1)
 	w.close()
 	_, err := Open(dir, Options{Node: "n2", Cluster: func() string { return "c1" }})
-	if corruption := new(DamageError); !errors.As(err, &corruption) {
+	if corruption := new(CorruptionError); !errors.As(err, &corruption) {
 		t.Errorf("error %v", err)
 	}
 	path := filepath.Join(dir, fileName(1))
@@ -565,7 +565,7 @@ func TestOpenRejectsForeignOrCorruptAudit(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Open(dir, Options{Node: "n1", Cluster: func() string { return "c1" }})
-	if corruption := new(DamageError); !errors.As(err, &corruption) || corruption.Path != path {
+	if corruption := new(CorruptionError); !errors.As(err, &corruption) || corruption.Path != path {
 		t.Errorf("error %v, want one that names %s", err, path)
 	}
 }

@@ -78,7 +78,7 @@ func (e *Entry) Records() ([]Record, error) {
 		}
 		result := e.Results[i]
 		switch {
-		case cmd.IsNote(): // a marker belongs to another request, and its rejection means nothing
+		case cmd.IsMarker(): // a marker belongs to another request, and its rejection means nothing
 			r.Ops = []string{cmd.MarkerName()}
 		case result.Refused != nil:
 			r.Outcome = result.Refused.Code.String()

@@ -56,15 +56,15 @@ func hasHeader(path string) bool {
 // setAside takes a file out of the audit log, but keeps its lines for the operator.
 func setAside(path string) error { return os.Rename(path, path+".damaged") }
 
-// DamageError reports an audit log that cannot be continued.
-type DamageError struct {
+// CorruptionError reports an audit log that cannot be continued.
+type CorruptionError struct {
 	Path   string
 	Reason string
 	Err    error
 }
 
 // Error implements error.
-func (e *DamageError) Error() string {
+func (e *CorruptionError) Error() string {
 	s := "audit: " + e.Path + ": " + e.Reason
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
@@ -73,7 +73,7 @@ func (e *DamageError) Error() string {
 }
 
 // Unwrap returns the cause.
-func (e *DamageError) Unwrap() error { return e.Err }
+func (e *CorruptionError) Unwrap() error { return e.Err }
 
 // chainTail describes the end of a chain.
 type chainTail struct {
@@ -141,10 +141,10 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 		err = errMalformed
 	}
 	if err != nil {
-		return chainTail{}, &DamageError{Path: path, Reason: "cannot parse the file's first line", Err: err}
+		return chainTail{}, &CorruptionError{Path: path, Reason: "cannot parse the file's first line", Err: err}
 	}
 	if t.header.Format != lineFormat {
-		return chainTail{}, &DamageError{Path: path, Reason: fmt.Sprintf("the file has format %d, but this program reads format %d", t.header.Format, lineFormat)}
+		return chainTail{}, &CorruptionError{Path: path, Reason: fmt.Sprintf("the file has format %d, but this program reads format %d", t.header.Format, lineFormat)}
 	}
 	// Read two full lines and a torn one, so that the buffer has two newlines.
 	end := make([]byte, min(size, 3*maxLine))
@@ -153,14 +153,14 @@ func parseTail(path string, f io.ReaderAt, size int64) (t chainTail, err error) 
 	}
 	completeLen := bytes.LastIndexByte(end, '\n') + 1
 	if completeLen == 0 {
-		return chainTail{}, &DamageError{Path: path, Reason: "the file ends with an incomplete line"}
+		return chainTail{}, &CorruptionError{Path: path, Reason: "the file ends with an incomplete line"}
 	}
 	t.torn = int64(len(end) - completeLen)
 	t.size = size - t.torn
 	last := end[bytes.LastIndexByte(end[:completeLen-1], '\n')+1 : completeLen-1]
 	r, _, _, err := parseLine(last)
 	if err != nil {
-		return chainTail{}, &DamageError{
+		return chainTail{}, &CorruptionError{
 			Path: path, Err: err,
 			Reason: "cannot parse the file's last line; check it with treenode audit verify, and move the directory away to start a new audit log",
 		}

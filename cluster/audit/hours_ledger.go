@@ -83,7 +83,7 @@ func newLedger(q HoursQuery) *ledger {
 func (l *ledger) addState(ctx context.Context) error {
 	l.addInventories()
 	l.addRunningUnclaimed()
-	for consumer := range l.q.State.ConsumersAmong(&tree.Choice{Class: l.q.Class}, tree.UUID{}) {
+	for consumer := range l.q.State.ConsumersAmong(&tree.ConsumerFilter{Class: l.q.Class}, tree.UUID{}) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ type corrections []tree.Shift
 func (c *corrections) pass(r *Record, at time.Time) time.Time {
 	for i, s := range slices.Backward(*c) {
 		if t := tree.Time(at.UnixMicro()); t >= s.Since {
-			at = time.UnixMicro(int64(s.Of(t))).UTC()
+			at = time.UnixMicro(int64(s.Apply(t))).UTC()
 		} else {
 			*c = slices.Delete(*c, i, i+1)
 		}
@@ -70,7 +70,7 @@ func (c *corrections) parse(value string) time.Time {
 	parsed, _ := time.Parse(time.RFC3339, value) // the line's checksum vouches for the format
 	t := tree.Time(parsed.UnixMicro())
 	for _, s := range slices.Backward(*c) {
-		t = s.Of(t)
+		t = s.Apply(t)
 	}
 	return time.UnixMicro(int64(t)).UTC()
 }

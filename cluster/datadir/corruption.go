@@ -11,9 +11,9 @@ import (
 	"github.com/treenode/treenode/internal/fault"
 )
 
-// DamageError reports corruption in a node's data directory. The node stops serving
+// CorruptionError reports corruption in a node's data directory. The node stops serving
 // from that data; see cluster.Supervise for the recovery.
-type DamageError struct {
+type CorruptionError struct {
 	// Path is the corrupt file, or the log's directory.
 	Path string
 	// Index is the index of the corrupt log entry or snapshot, or 0 for other
@@ -27,7 +27,7 @@ type DamageError struct {
 }
 
 // Error implements error.
-func (e *DamageError) Error() string {
+func (e *CorruptionError) Error() string {
 	s := e.Path + " is damaged"
 	if e.Forgotten {
 		s = e.Path + " may not be used"
@@ -42,14 +42,14 @@ func (e *DamageError) Error() string {
 }
 
 // Unwrap returns the cause.
-func (e *DamageError) Unwrap() error { return e.Err }
+func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// DamageIn returns the corruption that err reports, or nil if it reports none.
-func DamageIn(err error) *DamageError {
+// AsCorruption returns the corruption that err reports, or nil if it reports none.
+func AsCorruption(err error) *CorruptionError {
 	if fault.IsOutOfFiles(err) {
 		return nil
 	}
-	if damageErr, ok := errors.AsType[*DamageError](err); ok {
+	if damageErr, ok := errors.AsType[*CorruptionError](err); ok {
 		return damageErr
 	}
 	if corrupt, ok := errors.AsType[*logstore.CorruptError](err); ok {
@@ -57,7 +57,7 @@ func DamageIn(err error) *DamageError {
 		if corrupt.Key != "" {
 			reason = fmt.Sprintf("stable value %q: %s", corrupt.Key, reason)
 		}
-		return &DamageError{Path: corrupt.Path, Index: corrupt.Index, Reason: reason, Err: corrupt.Err}
+		return &CorruptionError{Path: corrupt.Path, Index: corrupt.Index, Reason: reason, Err: corrupt.Err}
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ type Mark struct {
 	Index  uint64    `json:"index,omitempty"`
 	Reason string    `json:"reason"`
 	Found  time.Time `json:"found"`
-	// Forgotten is DamageError.Forgotten.
+	// Forgotten is CorruptionError.Forgotten.
 	Forgotten bool `json:"forgotten,omitempty"`
 	// Aside is the quarantine directory. Instance and ClusterID identify the
 	// replacement server and its cluster. All are empty until the other members
@@ -85,9 +85,9 @@ type Mark struct {
 
 func (m *Mark) envelopeFields() (*int, int, *string) { return &m.Format, 1, &m.Sum }
 
-// Damage returns the recorded corruption as an error.
-func (m Mark) Damage() *DamageError {
-	return &DamageError{Path: m.Path, Index: m.Index, Reason: m.Reason, Forgotten: m.Forgotten}
+// Err returns the recorded corruption as an error.
+func (m Mark) Err() *CorruptionError {
+	return &CorruptionError{Path: m.Path, Index: m.Index, Reason: m.Reason, Forgotten: m.Forgotten}
 }
 
 // Save replaces the mark durably.
@@ -101,7 +101,7 @@ func ReadMark(dir string) (*Mark, error) {
 	switch err := load(path, m); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
-	case errors.As(err, new(*DamageError)):
+	case errors.As(err, new(*CorruptionError)):
 		return &Mark{Path: path, Reason: "this file records earlier damage to the data directory, and its own checksum does not match", Found: time.Now().UTC()}, nil
 	case err != nil:
 		return nil, err
@@ -110,7 +110,7 @@ func ReadMark(dir string) (*Mark, error) {
 }
 
 // LeaveMark records corruption for the next start, unless a mark already exists.
-func LeaveMark(dir string, d *DamageError) error {
+func LeaveMark(dir string, d *CorruptionError) error {
 	if known, err := ReadMark(dir); err != nil || known != nil {
 		return err
 	}

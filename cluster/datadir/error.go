@@ -5,7 +5,7 @@ import "fmt"
 // Error reports that a data directory cannot be used.
 type Error struct {
 	Message string
-	Err     error // the underlying error, if any: a *DamageError or an I/O error
+	Err     error // the underlying error, if any: a *CorruptionError or an I/O error
 }
 
 // Error implements error.

@@ -21,7 +21,7 @@ func TestFoundingFlushesItsDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := syscalltest.Files(t, unix.SYS_FSYNC, dir, func() error {
-		_, err := PlaceFounded(dir)
+		_, err := CommitFounding(dir)
 		return err
 	})
 	if want := []string{FoundingDir, ".", replacedPrefix + id.Instance, "."}; !slices.Equal(got, want) {

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// BeginAnew can be completed after a crash at any step, and the old files are
+// Reset can be completed after a crash at any step, and the old files are
 // preserved.
 func TestBeginAnewResumesAfterCrash(t *testing.T) {
-	files := []string{BoltFile, SeatFile, LevelFile, PeersFile}
+	files := []string{BoltFile, StartRecordFile, LevelFile, PeersFile}
 	for moved := 0; moved <= len(files)+1; moved++ {
 		dir := t.TempDir()
 		old, err := Open(dir, "n1")
@@ -67,7 +67,7 @@ func TestBeginAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	replaced, err := BeginAnew(dir, "n1")
+	replaced, err := Reset(dir, "n1")
 	if err != nil {
 		t.Fatal(err)
 	}

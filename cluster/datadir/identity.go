@@ -110,7 +110,7 @@ func initialize(dir, nodeID string) (Identity, error) {
 	}
 	for _, e := range entries {
 		if e.Name() == BoltFile || e.Name() == WALDir || e.Name() == SnapshotDir {
-			return Identity{}, fail(&DamageError{Path: filepath.Join(dir, IdentityFile), Reason: "the file is missing, although the directory contains " + e.Name()}, "data directory %s is damaged, or not a data directory", dir)
+			return Identity{}, fail(&CorruptionError{Path: filepath.Join(dir, IdentityFile), Reason: "the file is missing, although the directory contains " + e.Name()}, "data directory %s is damaged, or not a data directory", dir)
 		}
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == FoundingDir }) {
@@ -144,7 +144,7 @@ func Read(dir, nodeID string) (Identity, error) {
 }
 
 // ReadAny reads node.json without checking its node ID. The error is a
-// *fs.PathError if the file cannot be read, and wraps a *DamageError if it is
+// *fs.PathError if the file cannot be read, and wraps a *CorruptionError if it is
 // corrupt.
 func ReadAny(dir string) (Identity, error) {
 	path := filepath.Join(dir, IdentityFile)
@@ -158,9 +158,9 @@ func ReadAny(dir string) (Identity, error) {
 	id.Sum = ""
 	switch {
 	case err != nil || id.Instance == "":
-		return Identity{}, fail(&DamageError{Path: path, Reason: "the file is not a valid identity file of a data directory", Err: err}, "data directory %s", dir)
+		return Identity{}, fail(&CorruptionError{Path: path, Reason: "the file is not a valid identity file of a data directory", Err: err}, "data directory %s", dir)
 	case sum != "" && sum != checksum(&id), sum == "" && !hasOnlyKnownFields(b):
-		return Identity{}, fail(&DamageError{Path: path, Reason: "the file's checksum does not match its content"}, "data directory %s", dir)
+		return Identity{}, fail(&CorruptionError{Path: path, Reason: "the file's checksum does not match its content"}, "data directory %s", dir)
 	case id.Format != FormatPlain && id.Format != FormatEncrypted:
 		return Identity{}, fail(nil, "%s has format %d, but this program reads only formats %d and %d; use the version of treenode that wrote it", path, id.Format, FormatPlain, FormatEncrypted)
 	}
@@ -176,20 +176,20 @@ func hasOnlyKnownFields(b []byte) bool {
 }
 
 // Check verifies that node.json still matches the running server; otherwise a
-// problem would go unnoticed until the next start. The error is a *DamageError.
+// problem would go unnoticed until the next start. The error is a *CorruptionError.
 func Check(dir, nodeID, raftID string) error {
 	path := filepath.Join(dir, IdentityFile)
 	id, err := Read(dir, nodeID)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return &DamageError{Path: path, Reason: "the file is missing"}
+		return &CorruptionError{Path: path, Reason: "the file is missing"}
 	case err != nil:
-		if corruption := DamageIn(err); corruption != nil {
+		if corruption := AsCorruption(err); corruption != nil {
 			return corruption
 		}
-		return &DamageError{Path: path, Reason: "the file can't be read", Err: err}
+		return &CorruptionError{Path: path, Reason: "the file can't be read", Err: err}
 	case id.RaftID() != raftID:
-		return &DamageError{Path: path, Reason: "the file belongs to another server"}
+		return &CorruptionError{Path: path, Reason: "the file belongs to another server"}
 	}
 	return nil
 }

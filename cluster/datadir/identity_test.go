@@ -41,7 +41,7 @@ func TestIdentityDetectsBitFlips(t *testing.T) {
 	}
 	// Corrupt both a value and the checksum's key.
 	both := strings.Replace(strings.Replace(string(good), "9f984de7", "9f984de6", 1), `"sum"`, `"rum"`, 1)
-	if _, err := read([]byte(both)); DamageIn(err) == nil {
+	if _, err := read([]byte(both)); AsCorruption(err) == nil {
 		t.Errorf("%s is read: %v", both, err)
 	}
 	first := `{"format": 1, "node_id": "n1", "instance": "113bb8ca", "logged": true}`
@@ -68,7 +68,7 @@ func TestCheckNoticesAnotherServer(t *testing.T) {
 	if _, err := Open(dir, "n1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := Check(dir, "n1", "n1@former"); DamageIn(err) == nil {
+	if err := Check(dir, "n1", "n1@former"); AsCorruption(err) == nil {
 		t.Errorf("Check() = %v, want corruption", err)
 	}
 }

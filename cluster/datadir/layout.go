@@ -12,23 +12,23 @@ import (
 
 // Names of the files in a data directory.
 const (
-	IdentityFile = "node.json"
-	PeersFile    = "peers.json"
-	StartsFile   = "starts.json"
-	LevelFile    = "level.json"
-	SeatFile     = "seat.json"
-	HeardFile    = "heard.json"
-	LatelyFile   = "lately.json"
-	MarkFile     = "damage.json"
-	DivergedFile = "diverged.json"
-	BoltFile     = "raft.db"  // the log, with EngineBolt
-	WALDir       = "raft-wal" // the log, with EngineWAL
-	SnapshotDir  = "snapshots"
+	IdentityFile     = "node.json"
+	PeersFile        = "peers.json"
+	StartsFile       = "starts.json"
+	LevelFile        = "level.json"
+	StartRecordFile  = "seat.json"
+	PeerReportsFile  = "heard.json"
+	RecentEventsFile = "lately.json"
+	MarkFile         = "damage.json"
+	DivergedFile     = "diverged.json"
+	BoltFile         = "raft.db"  // the log, with EngineBolt
+	WALDir           = "raft-wal" // the log, with EngineWAL
+	SnapshotDir      = "snapshots"
 )
 
 // serverFiles are the files that are moved away when a server is replaced. Other
 // files in the directory stay.
-var serverFiles = []string{BoltFile, WALDir, SnapshotDir, SeatFile, IdentityFile + ".new", IdentityFile}
+var serverFiles = []string{BoltFile, WALDir, SnapshotDir, StartRecordFile, IdentityFile + ".new", IdentityFile}
 
 // LogAt returns the path and engine of the log in dir, or of the log to be created
 // there. An empty engine selects the existing log's, or EngineWAL for a new log.

@@ -36,10 +36,10 @@ func KeepPrivate(dir string) error {
 	})
 }
 
-// ForOthers returns the mode of dir if it grants group or other access, and
+// ExposedMode returns the mode of dir if it grants group or other access, and
 // otherwise 0. Such a mode is not an error: it may be intentional, and the contents
 // are still private.
-func ForOthers(dir string) fs.FileMode {
+func ExposedMode(dir string) fs.FileMode {
 	info, err := os.Stat(dir)
 	if err != nil || info.Mode().Perm()&groupOtherBits == 0 {
 		return 0
@@ -49,7 +49,7 @@ func ForOthers(dir string) fs.FileMode {
 
 // ownFiles are a node's files other than the log and the snapshots, whose stores
 // manage their own permissions.
-var ownFiles = []string{IdentityFile, PeersFile, StartsFile, LevelFile, SeatFile, HeardFile, LatelyFile, MarkFile, DivergedFile, "crash.log", "last-crash.log"}
+var ownFiles = []string{IdentityFile, PeersFile, StartsFile, LevelFile, StartRecordFile, PeerReportsFile, RecentEventsFile, MarkFile, DivergedFile, "crash.log", "last-crash.log"}
 
 // KeepOwnPrivate removes group and other permissions from the node's own files. It
 // leaves unrelated files in dir alone.

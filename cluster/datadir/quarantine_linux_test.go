@@ -26,10 +26,10 @@ func TestQuarantineFlushesItsDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := syscalltest.Files(t, unix.SYS_FSYNC, dir, func() error {
-		return mark.MoveAside(dir, func(string) error { return nil })
+		return mark.Quarantine(dir, func(string) error { return nil })
 	})
 	if want := []string{filepath.Join(mark.Aside, MarkFile+".new"), mark.Aside, "."}; !slices.Equal(got, want) {
-		t.Errorf("MoveAside: got flushes of %q, want %q", got, want)
+		t.Errorf("Quarantine: got flushes of %q, want %q", got, want)
 	}
 	got = syscalltest.Files(t, unix.SYS_FSYNC, dir, func() error { return RemoveMark(dir) })
 	if want := []string{"."}; !slices.Equal(got, want) {
@@ -50,7 +50,7 @@ func TestQuarantineRetention(t *testing.T) {
 			path := filepath.Join(dir, fmt.Sprint(quarantinePrefix, i), BoltFile)
 			err = errors.Join(err, os.Mkdir(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Truncate(path, size)) // sparse
 		}
-		old, listErr := TooMuchAside(dir)
+		old, listErr := ExcessQuarantineDirs(dir)
 		got := strings.ReplaceAll(strings.Join(old, ""), filepath.Join(dir, quarantinePrefix), "")
 		if err := errors.Join(err, listErr); err != nil || got != c.want {
 			t.Errorf("with the sizes %d: got the directories %q, %v; want %q", c.sizes, got, err, c.want)

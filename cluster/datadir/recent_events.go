@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// Lately is the content of lately.json: the node's notable events of the last day,
+// RecentEvents is the content of lately.json: the node's notable events of the last day,
 // for troubleshooting. It is advisory; no decision depends on it.
-type Lately struct {
-	Format int         `json:"format"`
-	Events []Happening `json:"events"`
-	Sum    string      `json:"sum"`
+type RecentEvents struct {
+	Format int     `json:"format"`
+	Events []Event `json:"events"`
+	Sum    string  `json:"sum"`
 }
 
-// Happening is one event, or several identical ones.
-type Happening struct {
+// Event is an entry of RecentEvents. Identical events share one.
+type Event struct {
 	Kind  string    `json:"kind"`
 	What  string    `json:"what"`
 	First time.Time `json:"first"` // the first of Count occurrences
@@ -29,23 +29,23 @@ type Happening struct {
 	Code string `json:"-"`
 }
 
-func (l *Lately) envelopeFields() (*int, int, *string) { return &l.Format, 1, &l.Sum }
+func (l *RecentEvents) envelopeFields() (*int, int, *string) { return &l.Format, 1, &l.Sum }
 
-// ReadLately reads lately.json. It returns the zero value if the file is missing,
+// ReadRecentEvents reads lately.json. It returns the zero value if the file is missing,
 // and an error if it is corrupt.
-func ReadLately(dir string) (Lately, error) {
-	var l Lately
-	if err := load(filepath.Join(dir, LatelyFile), &l); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Lately{}, err
+func ReadRecentEvents(dir string) (RecentEvents, error) {
+	var l RecentEvents
+	if err := load(filepath.Join(dir, RecentEventsFile), &l); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return RecentEvents{}, err
 	}
 	return l, nil
 }
 
 // Save replaces the file.
-func (l Lately) Save(dir string) error { return save(filepath.Join(dir, LatelyFile), &l) }
+func (l RecentEvents) Save(dir string) error { return save(filepath.Join(dir, RecentEventsFile), &l) }
 
-// SetAside returns the names of the quarantine directories in dir, oldest first.
-func SetAside(dir string) ([]string, error) {
+// QuarantineDirs returns the names of the quarantine directories in dir, oldest first.
+func QuarantineDirs(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err

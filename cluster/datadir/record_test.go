@@ -54,7 +54,7 @@ func TestReleasedFiles(t *testing.T) {
 		if err := os.WriteFile(path, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := f(dir); DamageIn(err) == nil {
+		if err := f(dir); AsCorruption(err) == nil {
 			t.Errorf("%s, damaged: %v", name, err)
 		}
 	}
@@ -67,14 +67,14 @@ func TestMark(t *testing.T) {
 	if m, err := ReadMark(dir); m != nil || err != nil {
 		t.Fatalf("ReadMark() of an empty directory = %+v, %v; want nil, nil", m, err)
 	}
-	first := &DamageError{Path: "raft-wal", Index: 7, Reason: "flipped"}
-	for _, d := range []*DamageError{first, {Path: "another", Reason: "later"}} {
+	first := &CorruptionError{Path: "raft-wal", Index: 7, Reason: "flipped"}
+	for _, d := range []*CorruptionError{first, {Path: "another", Reason: "later"}} {
 		if err := LeaveMark(dir, d); err != nil {
 			t.Fatal(err)
 		}
 	}
 	m, err := ReadMark(dir)
-	if err != nil || !reflect.DeepEqual(m.Damage(), first) || time.Since(m.Found) > time.Hour {
+	if err != nil || !reflect.DeepEqual(m.Err(), first) || time.Since(m.Found) > time.Hour {
 		t.Fatalf("ReadMark() = %+v, %v; want a recent mark of the first corruption, %+v", m, err, first)
 	}
 	if err := os.WriteFile(filepath.Join(dir, MarkFile), []byte(`{"format": 1}`), 0o600); err != nil {
@@ -111,7 +111,7 @@ func TestUnknownFormatsAreRefused(t *testing.T) {
 	if err := (Identity{Format: FormatEncrypted + 1, NodeID: "n1", Instance: "a"}).Save(dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(dir, "n1"); err == nil || DamageIn(err) != nil {
+	if _, err := Open(dir, "n1"); err == nil || AsCorruption(err) != nil {
 		t.Errorf("Open() of a later format = %v, want an error other than corruption", err)
 	}
 }

@@ -13,16 +13,16 @@ import (
 // A corrupt record must not pass for a missing one, which would hide a rollback.
 func TestCorruptRollbackRecords(t *testing.T) {
 	dir := t.TempDir()
-	for _, name := range []string{SeatFile, HeardFile} {
+	for _, name := range []string{StartRecordFile, PeerReportsFile} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(`{"format": 1, "sum": "crc32c:00000000"}`), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := ReadSeat(dir); DamageIn(err) == nil {
-		t.Errorf("ReadSeat() = %+v, %v; want corruption", got, err)
+	if got, err := ReadStartRecord(dir); AsCorruption(err) == nil {
+		t.Errorf("ReadStartRecord() = %+v, %v; want corruption", got, err)
 	}
-	if got, err := ReadHeard(dir); DamageIn(err) == nil {
-		t.Errorf("ReadHeard() = %+v, %v; want corruption", got, err)
+	if got, err := ReadPeerReports(dir); AsCorruption(err) == nil {
+		t.Errorf("ReadPeerReports() = %+v, %v; want corruption", got, err)
 	}
 }
 
@@ -35,9 +35,9 @@ func TestLookIncludesTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	traces, err := Look(dir)
+	traces, err := FileIdentities(dir)
 	if got := slices.Sorted(maps.Keys(traces)); err != nil || !slices.Equal(got, want) {
-		t.Errorf("Look() has the files %q, %v; want %q", got, err, want)
+		t.Errorf("FileIdentities() has the files %q, %v; want %q", got, err, want)
 	}
 }
 
@@ -47,7 +47,7 @@ func TestEmptiedLogIsCorruption(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := CheckLogIsThere(path, logstore.EngineBolt, Identity{Logged: true}); DamageIn(err) == nil {
-		t.Errorf("CheckLogIsThere() = %v, want corruption", err)
+	if err := CheckLogExists(path, logstore.EngineBolt, Identity{Logged: true}); AsCorruption(err) == nil {
+		t.Errorf("CheckLogExists() = %v, want corruption", err)
 	}
 }

@@ -52,12 +52,12 @@ func TestFullLeaderTransfersLeadership(t *testing.T) {
 		to   raft.ServerID
 	}{{[]bool{false, true}, "2"}, {[]bool{true, false}, "1"}, {[]bool{false, false}, ""}, {nil, ""}} {
 		v := &fakeReplica{hasSpace: c.room}
-		r := NewRoom(Config{Replica: v, Log: hclog.NewNullLogger(), Ask: v.ask})
+		r := NewMonitor(Config{Replica: v, Log: hclog.NewNullLogger(), Send: v.ask})
 		if r.transferLeadership(false); v.to != c.to {
 			t.Errorf("%v: leadership went to %q, want %q", c.room, v.to, c.to)
 		}
 		r.spaceErr.Store(&Error{Reason: "too little"})
-		if elsewhere, spaceErr := r.Lack(); spaceErr == nil || elsewhere != (c.to != "") {
+		if elsewhere, spaceErr := r.CheckSpace(); spaceErr == nil || elsewhere != (c.to != "") {
 			t.Errorf("%v: %v, room elsewhere: %v", c.room, spaceErr, elsewhere)
 		}
 	}

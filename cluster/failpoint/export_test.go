@@ -8,6 +8,6 @@ func All() []Point {
 		ApplyBefore, ApplyAfter,
 		SnapshotWritten, SnapshotUnsealed, SnapshotPlaced, SnapshotInstalled, TrimBefore, TrimUnmarked, TrimAfter,
 		VoteBefore, VoteUnlisted, VoteAfter,
-		AsideStep,
+		QuarantineStep,
 	}
 }

@@ -21,7 +21,7 @@ func CheckLatestKey(path string, keys *atrest.Keys) error {
 	if err := removeTempDir(dir); err != nil || len(usage) == 0 {
 		return err
 	}
-	return keys.Need(path, usage[len(usage)-1].ref)
+	return keys.Require(path, usage[len(usage)-1].ref)
 }
 
 // copyUsage returns the key usage of a store by way of a copy in dir, or nil. A write during the copy may

@@ -116,7 +116,7 @@ func (s *Store) missingKey(id atrest.ID) error {
 			ref = r.ref
 		}
 	}
-	return s.opts.Keys.Keys().Need(s.path, ref)
+	return s.opts.Keys.Keys().Require(s.path, ref)
 }
 
 // loadUsage reads the key usage, and fails if a needed key is missing.
@@ -138,7 +138,7 @@ func (s *Store) loadUsage() error {
 	if reason != "" {
 		return &CorruptError{Path: s.stableFile(), Key: string(usageKey), Reason: reason}
 	}
-	if err := s.opts.Keys.Keys().Need(s.path, s.KeysInUse()...); err != nil || s.opts.Keys != nil {
+	if err := s.opts.Keys.Keys().Require(s.path, s.KeysInUse()...); err != nil || s.opts.Keys != nil {
 		return err
 	}
 	// No keys are configured or needed. Record that, because a version without

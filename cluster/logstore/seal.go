@@ -51,7 +51,7 @@ var outerAppendedAt = time.Unix(1, 0).UTC()
 func sealLog(l *raft.Log, key *atrest.Key) (*raft.Log, error) {
 	headerLen, size := sealHeaderLen, sealHeaderLen+len(l.Extensions)+len(l.Data)
 	if key != nil {
-		headerLen, size = headerLen+atrest.Lead, size+atrest.Overhead
+		headerLen, size = headerLen+atrest.PrefixLen, size+atrest.Overhead
 	}
 	b := make([]byte, headerLen, size)
 	if !l.AppendedAt.IsZero() {

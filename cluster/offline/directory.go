@@ -77,30 +77,30 @@ func markDiskFailure(err error) error {
 // directory, is in use (wrapping logstore.ErrLocked) or needs a missing key
 // (wrapping *atrest.MissingKeyError), or if the temporary directory is unusable
 // (wrapping logstore.ErrTempDir). It has CodeInternal if the directory is
-// corrupt (wrapping *logstore.CorruptError or *datadir.DamageError).
+// corrupt (wrapping *logstore.CorruptError or *datadir.CorruptionError).
 func OpenDirectory(path string, keys *atrest.Keys) (*Directory, error) {
 	d := &Directory{Path: path, keys: keys}
-	if datadir.HalfFounded(path) {
+	if datadir.IsFoundingInterrupted(path) {
 		return nil, halfFoundedError(path)
 	}
 	var err error
 	d.identity, err = datadir.ReadAny(path)
 	if err != nil {
-		if corruption := datadir.DamageIn(err); corruption != nil {
+		if corruption := datadir.AsCorruption(err); corruption != nil {
 			return nil, fail(cluster.CodeInternal, corruption, "data directory %s is damaged", path)
 		}
 		if errors.As(err, new(*fs.PathError)) {
 			return nil, fail(cluster.CodeInvalid, markDiskFailure(err), "%s is not a data directory", path)
 		}
-		return nil, cluster.OfDirectory(err)
+		return nil, cluster.WrapDirectoryError(err)
 	}
 	d.diverged, err = datadir.ReadDivergence(path)
 	if err != nil {
-		return nil, cluster.OfDirectory(err)
+		return nil, cluster.WrapDirectoryError(err)
 	}
 	at, engine, err := datadir.LogAt(path, "")
 	if err != nil {
-		return nil, cluster.OfDirectory(err)
+		return nil, cluster.WrapDirectoryError(err)
 	}
 	d.engine = engine
 	d.log, err = logstore.OpenCopy(at, engine, keys)
@@ -150,7 +150,7 @@ func (d *Directory) findSnapshots() error {
 		if err == nil {
 			s.key, err = snapstore.StateKey(filepath.Join(s.dir, snapstore.StateFile))
 			if err == nil {
-				if err := d.keys.Need(s.dir, s.key); err != nil {
+				if err := d.keys.Require(s.dir, s.key); err != nil {
 					return err
 				}
 			}
@@ -187,7 +187,7 @@ func (s *directorySnapshot) read() (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := fsm.ReadSnapshot(state, tree.InTurn)
+	v, err := fsm.ReadSnapshot(state, tree.RunInline)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,7 @@ func TestOpenDirectoryReportsIdentityCorruption(t *testing.T) {
 				continue
 			}
 			corrupt++
-			if _, err := offline.OpenDirectory(dir, nil); datadir.DamageIn(err) == nil {
+			if _, err := offline.OpenDirectory(dir, nil); datadir.AsCorruption(err) == nil {
 				t.Errorf("bit %d of byte %d: inspected, %s is not damaged but %v", bit, i, b, err)
 			}
 		}

@@ -114,7 +114,7 @@ func describeCommand(e *LogEntry, data []byte) {
 		for _, op := range cmd.Txn.Ops {
 			c.Ops = append(c.Ops, tree.Summary(op))
 		}
-		if cmd.IsNote() {
+		if cmd.IsMarker() {
 			c.Ops = []string{cmd.MarkerName()}
 		}
 		if o, known, err := entry.Origin(i); err == nil && known {

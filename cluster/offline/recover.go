@@ -84,7 +84,7 @@ func (d *Directory) Recover(r Recovery) (_ Founded, err error) {
 	// Hold the log's lock until all old files have been moved.
 	path, engine, err := datadir.LogAt(d.Path, "")
 	if err != nil {
-		return Founded{}, cluster.OfDirectory(err)
+		return Founded{}, cluster.WrapDirectoryError(err)
 	}
 	locked, err := logstore.Open(path, logstore.Options{Engine: engine, Keys: atrest.NewRing(d.keys)})
 	if err != nil {

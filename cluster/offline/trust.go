@@ -20,7 +20,7 @@ type Trusted struct {
 func TrustDirectory(dir string) (Trusted, error) {
 	id, err := datadir.ReadAny(dir)
 	if err != nil {
-		return Trusted{}, cluster.OfDirectory(err)
+		return Trusted{}, cluster.WrapDirectoryError(err)
 	}
 	result := Trusted{DataDir: dir, RaftID: id.RaftID()}
 	mark, err := datadir.ReadMark(dir)
@@ -28,11 +28,11 @@ func TrustDirectory(dir string) (Trusted, error) {
 	case err != nil:
 		return Trusted{}, fail(cluster.CodeInvalid, err, "data directory %s", dir)
 	case mark != nil && (!mark.Forgotten || mark.Aside != ""):
-		return Trusted{}, fail(cluster.CodeInvalid, mark.Damage(), "data directory %s", dir)
+		return Trusted{}, fail(cluster.CodeInvalid, mark.Err(), "data directory %s", dir)
 	case mark != nil:
 		result.Reason = mark.Reason
 	}
-	record, err := datadir.ReadSeat(dir)
+	record, err := datadir.ReadStartRecord(dir)
 	if err != nil {
 		return Trusted{}, fail(cluster.CodeInvalid, err, "data directory %s", dir)
 	}

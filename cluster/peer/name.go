@@ -17,8 +17,8 @@ func Name(ctx context.Context) (nodeID string, ok bool) {
 	return nodeID, ok
 }
 
-// Answerer holds the intended recipient of a call and the node that responded.
-type Answerer struct {
+// Responder holds the intended recipient of a call and the node that responded.
+type Responder struct {
 	// Want is the ID of the node that must respond. If empty, any node may.
 	Want string
 	// Name is the ID of the node that responded. It is set once Network.Call
@@ -29,15 +29,15 @@ type Answerer struct {
 
 type responderKey struct{}
 
-// WithAnswerer returns a context that carries a, for one Network.Call or several
+// WithResponder returns a context that carries a, for one Network.Call or several
 // sequential ones.
-func WithAnswerer(ctx context.Context, a *Answerer) context.Context {
+func WithResponder(ctx context.Context, a *Responder) context.Context {
 	return context.WithValue(ctx, responderKey{}, a)
 }
 
-// AnswererOf returns the Answerer stored by WithAnswerer, or nil.
-func AnswererOf(ctx context.Context) *Answerer {
-	a, _ := ctx.Value(responderKey{}).(*Answerer)
+// ResponderOf returns the Responder stored by WithResponder, or nil.
+func ResponderOf(ctx context.Context) *Responder {
+	a, _ := ctx.Value(responderKey{}).(*Responder)
 	return a
 }
 
@@ -53,8 +53,8 @@ type NamesPeers interface {
 	NamesPeers() bool
 }
 
-// AreNamed reports whether network authenticates its peers.
-func AreNamed(network Network) bool {
+// AuthenticatesPeers reports whether network authenticates its peers.
+func AuthenticatesPeers(network Network) bool {
 	layer, ok := network.Raft().(NamesPeers)
 	return ok && layer.NamesPeers()
 }

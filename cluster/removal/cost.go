@@ -93,9 +93,9 @@ func (t *tally) addOmitted(s *tree.State, op tree.Populate) {
 }
 
 func (t *tally) addConsumersOf(s *tree.State, user string) {
-	owned := &tree.Choice{Users: []string{user}}
+	owned := &tree.ConsumerFilter{Users: []string{user}}
 	for c := range s.ConsumersAmong(owned, tree.UUID{}) {
-		if !owned.Holds(c) {
+		if !owned.Matches(c) {
 			continue
 		}
 		allocations := len(c.Allocations())

@@ -22,16 +22,16 @@ type Caller struct {
 // NewCaller returns a Caller that uses network. The member function returns the
 // node ID of the member at an address, or "" if there is none.
 func NewCaller(network peer.Network, member func(addr string) (nodeID string)) Caller {
-	return Caller{network, member, peer.AreNamed(network)}
+	return Caller{network, member, peer.AuthenticatesPeers(network)}
 }
 
 // Call wraps peer.Network.Call. If the network authenticates peers, a call to a
 // member's address is delivered only to that member, not to a node that has taken
 // over its address or has another node's key.
 func (a Caller) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
-	if a.authenticated && peer.AnswererOf(ctx) == nil {
+	if a.authenticated && peer.ResponderOf(ctx) == nil {
 		if id := a.memberAt(addr); id != "" {
-			ctx = peer.WithAnswerer(ctx, &peer.Answerer{Want: id})
+			ctx = peer.WithResponder(ctx, &peer.Responder{Want: id})
 		}
 	}
 	return a.network.Call(ctx, addr, verb, body)
@@ -50,8 +50,8 @@ func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello,
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
 	var h peer.Hello
-	identity := peer.Answerer{Want: nodeID}
-	b, err := a.Call(peer.WithAnswerer(ctx, &identity), addr, peer.VerbHello, nil)
+	identity := peer.Responder{Want: nodeID}
+	b, err := a.Call(peer.WithResponder(ctx, &identity), addr, peer.VerbHello, nil)
 	if err == nil {
 		err = json.Unmarshal(b, &h)
 	}
@@ -64,9 +64,9 @@ func (a Caller) GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello,
 	return h, nil
 }
 
-// Ask sends a JSON request that the peer serves with Handle. It returns an
+// Send sends a JSON request that the peer serves with Handle. It returns an
 // *errs.Error if the peer rejected the request, and otherwise any error from Call.
-func (a Caller) Ask(ctx context.Context, addr string, verb peer.Verb, request any) error {
+func (a Caller) Send(ctx context.Context, addr string, verb peer.Verb, request any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return errs.New(errs.Internal, err, "cannot encode the request to the peer")
@@ -93,7 +93,7 @@ type callResult struct {
 }
 
 // Handle decodes a JSON request, passes it to handle and encodes the result for
-// Ask.
+// Send.
 func Handle[T any](body []byte, handle func(T) error) ([]byte, error) {
 	var request T
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -130,9 +130,9 @@ func AwaitsRecovery(h peer.Hello) error {
 	return fault.Mark(fault.AwaitRecovery, errors.New(h.Trouble))
 }
 
-// SpeaksFor returns an error if the caller is authenticated as a node other than
+// CheckCallerIs returns an error if the caller is authenticated as a node other than
 // nodeID.
-func SpeaksFor(ctx context.Context, nodeID string) *peer.Error {
+func CheckCallerIs(ctx context.Context, nodeID string) *peer.Error {
 	if authenticated, ok := peer.Name(ctx); ok && authenticated != nodeID {
 		return &peer.Error{Code: peer.CodeRefused, Message: "node " + authenticated + " may not send requests in the name of node " + nodeID}
 	}

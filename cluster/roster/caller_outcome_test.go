@@ -18,7 +18,7 @@ func (truncatingNetwork) Call(context.Context, string, peer.Verb, []byte) ([]byt
 // The peer has handled the request, so it may have changed the members.
 func TestUnreadableResponseHasUnknownOutcome(t *testing.T) {
 	caller := NewCaller(truncatingNetwork{}, func(string) string { return "" })
-	err := caller.Ask(t.Context(), "host:1", peer.VerbAdmin, Admin{Op: "remove", ID: "c"})
+	err := caller.Send(t.Context(), "host:1", peer.VerbAdmin, Admin{Op: "remove", ID: "c"})
 	if got := errs.CodeIn(err); got != errs.OutcomeUnknown {
 		t.Errorf("got the code %q (%v), want %q", got, err, errs.OutcomeUnknown)
 	}

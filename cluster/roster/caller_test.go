@@ -24,7 +24,7 @@ func (namingLayer) NamesPeers() bool { return true }
 func (nodeB) Raft() raft.StreamLayer { return namingLayer{} }
 
 func (n nodeB) Call(ctx context.Context, _ string, _ peer.Verb, _ []byte) ([]byte, error) {
-	if answerer := peer.AnswererOf(ctx); answerer != nil {
+	if answerer := peer.ResponderOf(ctx); answerer != nil {
 		if answerer.Want != "" && answerer.Want != "b" {
 			return nil, errors.New("another node responds")
 		}

@@ -79,7 +79,7 @@ func TestTrustedCopyIsCleared(t *testing.T) {
 
 func TestOlderCopyIsOutdated(t *testing.T) {
 	onSite(t, members("ab", ""), func(t *testing.T, _ site, a *testNode) {
-		a.roster.TellLast(t.Context())
+		a.roster.ReportState(t.Context())
 		a.lastIndex--
 		a.restartAsCopy()
 		a.request(outdated)
@@ -92,7 +92,7 @@ func TestWaitingCopyIsNotRecorded(t *testing.T) {
 		original := a.roster
 		a.restartAsCopy()
 		a.request(awaitsLeader)
-		a.roster.TellLast(t.Context())
+		a.roster.ReportState(t.Context())
 		if err := original.reportProgress(); err != nil {
 			t.Errorf("the report of the original: got %v, want nil", err)
 		}
@@ -102,7 +102,7 @@ func TestWaitingCopyIsNotRecorded(t *testing.T) {
 func TestClearedCopyIsRecordedAtOnce(t *testing.T) {
 	onSite(t, members("ab", ""), func(t *testing.T, s site, a *testNode) {
 		a.restartAsCopy()
-		go a.roster.KeepSeat()
+		go a.roster.RunClearance()
 		synctest.Wait()
 		if got, _ := s["b"].roster.clearance.peers.Of(a.id); got.Nonce != a.roster.Start() {
 			t.Errorf("got the record %+v, want one of start %s", got, a.roster.Start())
@@ -126,7 +126,7 @@ func TestCopyIsSuspectUntilAllAreCleared(t *testing.T) {
 
 func TestCopyNeverTakesOverFromItsOriginal(t *testing.T) {
 	onSite(t, members("ab", ""), func(t *testing.T, s site, a *testNode) {
-		a.roster.TellLast(t.Context())
+		a.roster.ReportState(t.Context())
 		second := s.add(t, a.id, "x", a.servers)
 		second.restartAsCopy()
 		second.request(duplicate)
@@ -149,7 +149,7 @@ func TestCloneFindsItsOriginalAtJoinAddress(t *testing.T) {
 
 func TestMovedServerIsNoDuplicate(t *testing.T) {
 	onSite(t, members("ab", ""), func(t *testing.T, s site, a *testNode) {
-		a.roster.TellLast(t.Context())
+		a.roster.ReportState(t.Context())
 		a.addr, s["x"] = "x", a // it still responds at its old address too
 		a.restart()
 		a.request(cleared)

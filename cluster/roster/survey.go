@@ -128,9 +128,9 @@ func (r *Roster) query(addr string) (peer.Hello, *clearanceResponse, error) {
 	if err != nil || h.RaftID == r.Self || h.ClusterID != r.Owner.ClusterID() {
 		return h, nil, err
 	}
-	ctx, cancel := context.WithTimeout(peer.WithAnswerer(ctx, &peer.Answerer{Want: h.NodeID}), peer.HelloTimeout)
+	ctx, cancel := context.WithTimeout(peer.WithResponder(ctx, &peer.Responder{Want: h.NodeID}), peer.HelloTimeout)
 	defer cancel()
-	resp, err := r.reportTo(ctx, addr, clearanceRequest{Claim: r.clearance.claim, Waiting: true, Copied: len(r.clearance.copiedFiles) > 0})
+	resp, err := r.reportTo(ctx, addr, clearanceRequest{Report: r.clearance.claim, Waiting: true, Copied: len(r.clearance.copiedFiles) > 0})
 	return h, resp, err
 }
 
@@ -256,8 +256,8 @@ func (r *Roster) confirmDispensable(s *survey, dataLost bool) error {
 	err := errNoRespondent
 	for _, id := range slices.Sorted(maps.Keys(s.respondents)) {
 		a := s.respondents[id]
-		ctx, cancel := context.WithTimeout(peer.WithAnswerer(context.Background(), &peer.Answerer{Want: a.hello.NodeID}), 2*peer.HelloTimeout)
-		err = r.Ask(ctx, a.addr, peer.VerbAdmin, Admin{Op: "spare", ID: r.Self, DataLost: dataLost})
+		ctx, cancel := context.WithTimeout(peer.WithResponder(context.Background(), &peer.Responder{Want: a.hello.NodeID}), 2*peer.HelloTimeout)
+		err = r.Send(ctx, a.addr, peer.VerbAdmin, Admin{Op: "spare", ID: r.Self, DataLost: dataLost})
 		cancel()
 		if err == nil {
 			return nil

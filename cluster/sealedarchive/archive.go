@@ -38,11 +38,11 @@ func Read(from io.Reader, keys *atrest.Keys) (archive.Content, *fsm.View, error)
 	case errors.As(err, new(*atrest.MissingKeyError)), errors.As(err, new(*fs.PathError)):
 		return archive.Content{}, nil, err
 	case err != nil:
-		return archive.Content{}, nil, fmt.Errorf("%w: %w", archive.ErrDamaged, err)
+		return archive.Content{}, nil, fmt.Errorf("%w: %w", archive.ErrCorrupt, err)
 	}
 	content, view, err := archive.Read(plain)
 	if errors.Is(err, atrest.ErrForged) {
-		err = fmt.Errorf("%w: %w", archive.ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", archive.ErrCorrupt, err)
 	}
 	return content, view, err
 }

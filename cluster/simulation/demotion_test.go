@@ -17,7 +17,7 @@ type slowClearance struct {
 }
 
 func (n slowClearance) Call(ctx context.Context, addr string, verb peer.Verb, body []byte) ([]byte, error) {
-	if verb == peer.VerbSeat {
+	if verb == peer.VerbClearance {
 		select {
 		case <-n.cleared:
 		case <-ctx.Done():

@@ -178,8 +178,8 @@ func (g *faultyGroup) awaitResignation(reason string) {
 	g.awaitOwnRoles()
 	g.write()
 
-	recent := g.nodes[0].node.Status().Lately
-	if !slices.ContainsFunc(recent, func(h cluster.Happening) bool { return h.Kind == "resignation" }) {
+	recent := g.nodes[0].node.Status().RecentEvents
+	if !slices.ContainsFunc(recent, func(h cluster.RecentEvent) bool { return h.Kind == "resignation" }) {
 		g.t.Errorf("got the events %v, want a resignation", recent)
 	}
 	g.mu.Lock()

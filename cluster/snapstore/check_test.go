@@ -69,10 +69,10 @@ func TestChangedSnapshotIsReported(t *testing.T) {
 		if err := os.WriteFile(s.path(id, file), change(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := s.Open(id); datadir.DamageIn(err) == nil || reports != 1 {
+		if _, _, err := s.Open(id); datadir.AsCorruption(err) == nil || reports != 1 {
 			t.Errorf("%s: Open() = %v after %d reports, want corruption and 1", file, err, reports)
 		}
-		if err := s.Scrub(t.Context()); datadir.DamageIn(err) == nil || reports != 2 {
+		if err := s.Scrub(t.Context()); datadir.AsCorruption(err) == nil || reports != 2 {
 			t.Errorf("%s: Scrub() = %v after %d reports, want corruption and 2", file, err, reports)
 		}
 	}
@@ -92,7 +92,7 @@ func TestCoverFindsGapOfOneEntry(t *testing.T) {
 		if err := errors.Join(err, log.StoreLog(&raft.Log{Index: c.first})); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Cover(log); (err != nil) != c.wantGap {
+		if err := s.CheckNoGap(log); (err != nil) != c.wantGap {
 			t.Errorf("%+v: Cover() = %v, want a gap: %t", c, err, c.wantGap)
 		}
 	}
@@ -120,7 +120,7 @@ func TestScrubChecksEverything(t *testing.T) {
 		if err := os.WriteFile(s.path(sink.ID(), StateFile), large, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := datadir.DamageIn(s.Scrub(t.Context())); got == nil || got.Index != 11 {
+		if got := datadir.AsCorruption(s.Scrub(t.Context())); got == nil || got.Index != 11 {
 			t.Errorf("Scrub() = %v, want corruption at index 11", got)
 		}
 	})

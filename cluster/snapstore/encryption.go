@@ -30,12 +30,12 @@ func StateKey(path string) (atrest.Ref, error) {
 		return atrest.Ref{}, err
 	}
 	defer f.Close() //nolint:errcheck // opened for reading only
-	header := make([]byte, atrest.StreamHeadMax)
+	header := make([]byte, atrest.MaxStreamHeaderLen)
 	n, err := io.ReadFull(f, header)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return atrest.Ref{}, err
 	}
-	ref, _, _, err := atrest.StreamHead(header[:n])
+	ref, _, _, err := atrest.ParseStreamHeader(header[:n])
 	return ref, err
 }
 
@@ -65,7 +65,7 @@ func (s *Store) checkKey(id string) error {
 	if err != nil {
 		return s.corruptionError(id, StateFile, "the file can't be read", err)
 	}
-	return s.keys.Keys().Need(path, ref)
+	return s.keys.Keys().Require(path, ref)
 }
 
 // decrypt wraps a snapshot that Raft's store has opened so that it yields the

@@ -182,8 +182,8 @@ func (s *Store) path(id, file string) string { return filepath.Join(s.dir, id, f
 
 // corruptionError returns the error for a corrupt file of snapshot id. It takes the
 // index from the ID.
-func (s *Store) corruptionError(id, file, reason string, err error) *datadir.DamageError {
-	d := &datadir.DamageError{Path: s.path(id, file), Reason: reason, Err: err}
+func (s *Store) corruptionError(id, file, reason string, err error) *datadir.CorruptionError {
+	d := &datadir.CorruptionError{Path: s.path(id, file), Reason: reason, Err: err}
 	var term uint64
 	if _, err := fmt.Sscanf(id, "%d-%d-", &term, &d.Index); err != nil {
 		d.Index = 0
@@ -192,7 +192,7 @@ func (s *Store) corruptionError(id, file, reason string, err error) *datadir.Dam
 }
 
 // report passes d to the failure callback and returns it.
-func (s *Store) report(d *datadir.DamageError) *datadir.DamageError {
+func (s *Store) report(d *datadir.CorruptionError) *datadir.CorruptionError {
 	s.failed(d)
 	return d
 }
@@ -203,7 +203,7 @@ func (s *Store) reportUnlessOutdated(id string, err error) error {
 	if s.outdated(id) {
 		return fmt.Errorf("snapshot %s was removed because newer ones exist", id)
 	}
-	if d := datadir.DamageIn(err); d != nil {
+	if d := datadir.AsCorruption(err); d != nil {
 		return s.report(d)
 	}
 	return err
@@ -251,9 +251,9 @@ func (s *Store) removeUnfinished(term, index uint64) error {
 	return err
 }
 
-// Cover returns an error if there is a gap between the newest snapshot and the
+// CheckNoGap returns an error if there is a gap between the newest snapshot and the
 // start of the log.
-func (s *Store) Cover(log raft.LogStore) error {
+func (s *Store) CheckNoGap(log raft.LogStore) error {
 	first, err := log.FirstIndex()
 	if err != nil || first <= 1 {
 		return err
@@ -263,7 +263,7 @@ func (s *Store) Cover(log raft.LogStore) error {
 		return err
 	}
 	if len(list) == 0 || list[0].Index+1 < first {
-		return &datadir.DamageError{Path: s.dir, Index: first - 1, Reason: fmt.Sprintf("no snapshot covers the entries before the log, which begins at %d", first)}
+		return &datadir.CorruptionError{Path: s.dir, Index: first - 1, Reason: fmt.Sprintf("no snapshot covers the entries before the log, which begins at %d", first)}
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestRemovedSnapshotIsNotCorruption(t *testing.T) {
 		t.Fatalf("snapshots %v, %v", list, err)
 	}
 
-	var corruption *datadir.DamageError
+	var corruption *datadir.CorruptionError
 	leavePartial := func() {
 		t.Helper()
 		if err := os.MkdirAll(s.path(old, ""), 0o700); err != nil {

@@ -141,7 +141,7 @@ func (m *amender) growInPlace(s *tree.State, r *Request) {
 		suppliers := m.where(func(h *holding) bool { return h.class == res.Class })
 		for i, h := range slices.Concat(suppliers, m.where(anyHolding)) {
 			p, _ := s.ByNumber(h.provider.Number())
-			room, present := p.RoomOf(class)
+			room, present := p.FreeCapacityOf(class)
 			total := res.Amount
 			if i < len(suppliers) { // the inventory's units apply to the sum
 				total += h.amount
@@ -149,7 +149,7 @@ func (m *amender) growInPlace(s *tree.State, r *Request) {
 			} else if slices.ContainsFunc(suppliers, func(o *holding) bool { return o.provider.Number() == p.Number() }) {
 				continue
 			}
-			if present && room.Fits(total) && !s.Service().Out(p) && named.areFreeIn(p, kept) {
+			if present && room.Fits(total) && !s.Service().IsOut(p) && named.areFreeIn(p, kept) {
 				m.grow("find", p, res.Class, res.Amount, named.ids)
 				return true
 			}
@@ -168,10 +168,10 @@ func (m *amender) kept() *keptClaim {
 
 // search adds the first candidate of r in s that can use what the claim keeps.
 func (m *amender) search(s *tree.State, r Request) error {
-	r.beside = m.kept()
+	r.kept = m.kept()
 	field := "find"
 	if m.from.Exists() {
-		r.beside.leaving, field = m.from.UUID(), "move"
+		r.kept.leaving, field = m.from.UUID(), "move"
 	}
 	places := m.places(&r)
 	if places == nil {

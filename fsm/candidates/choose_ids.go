@@ -57,7 +57,7 @@ func emptierPool(s *tree.State, r *Request, all, part []tree.AllocationOf) (tree
 		least := int64(math.MaxInt64)
 		for _, a := range part {
 			class, _ := s.ClassNumber(a.Class)
-			room, ok := p.RoomOf(class)
+			room, ok := p.FreeCapacityOf(class)
 			if !ok || !room.Fits(a.Amount) {
 				return 0
 			}
@@ -66,7 +66,7 @@ func emptierPool(s *tree.State, r *Request, all, part []tree.AllocationOf) (tree
 		return least
 	}
 	isExcluded := func(id tree.UUID) bool {
-		return slices.Contains(r.Avoid, id) || r.beside.hasProvider(id) || slices.ContainsFunc(all, func(a tree.AllocationOf) bool { return a.Provider.UUID == id })
+		return slices.Contains(r.Avoid, id) || r.kept.hasProvider(id) || slices.ContainsFunc(all, func(a tree.AllocationOf) bool { return a.Provider.UUID == id })
 	}
 	best, most := first, free(first)
 	for p := range first.EqualPools {
@@ -84,5 +84,5 @@ func (r *Request) insistsOn(part []tree.AllocationOf, isAll bool) bool {
 	isNamed := r.Below == id || slices.ContainsFunc(r.Groups, func(g Group) bool { return g.InTree == id })
 	namesIDs := slices.ContainsFunc(part, func(a tree.AllocationOf) bool { return a.IDs != "" })
 	isPacked := isAll && r.Prefer == Pack
-	return isNamed || namesIDs || isPacked || r.beside.hasProvider(id)
+	return isNamed || namesIDs || isPacked || r.kept.hasProvider(id)
 }

@@ -11,20 +11,20 @@ import (
 // Miss is a tree without a candidate.
 type Miss struct {
 	// Top is the tree's root, or the top of the subtree that was examined.
-	Top     tree.Provider
-	Verdict Verdict
-	Lacks   []Lack
+	Top        tree.Provider
+	Verdict    Verdict
+	Shortfalls []Shortfall
 }
 
-// Lack describes how one provider fails a condition.
-type Lack struct {
+// Shortfall describes how one provider fails a condition.
+type Shortfall struct {
 	Provider  tree.Provider
 	Condition int // index in Explanation.Conditions
 	// For an amount, Free is how much can be claimed at once, and Missing is how
-	// much more is needed. Most is the largest amount available if nothing were
+	// much more is needed. Max is the largest amount available if nothing were
 	// claimed, and is set only if even that is too little. If the condition is a
-	// required trait, Most counts only providers with that trait.
-	Free, Missing, Most int64
+	// required trait, Max counts only providers with that trait.
+	Free, Missing, Max int64
 	// Among lists the providers whose existing claims cause the shortfall.
 	Among []tree.Provider
 	// Sibling, if it exists, has the required trait or aggregate, but none of the requested classes.
@@ -98,7 +98,7 @@ func (e *explainer) shortage(k int, s *providerCheck) int64 {
 		if s.fails[k]&(1<<e.kinds[k].needs[i]) == 0 {
 			continue
 		}
-		room, ok := s.provider.RoomOf(e.plan.classes[n.class].number)
+		room, ok := s.provider.FreeCapacityOf(e.plan.classes[n.class].number)
 		if !ok {
 			sum += 2000 // lacking the class is worse than having none free
 			continue
@@ -115,7 +115,7 @@ func (e *explainer) describeMiss(top tree.Provider) Miss {
 	m := Miss{Top: top}
 	for i, f := range e.plan.rootFilters {
 		if root := top.Root(); !f.Check(root) {
-			m.Lacks = append(m.Lacks, Lack{Provider: root, Condition: i})
+			m.Shortfalls = append(m.Shortfalls, Shortfall{Provider: root, Condition: i})
 		}
 	}
 	for k := range e.kinds {
@@ -125,30 +125,30 @@ func (e *explainer) describeMiss(top tree.Provider) Miss {
 		}
 		s := &e.examined[at]
 		for left := s.fails[k]; left != 0; left &= left - 1 {
-			l := Lack{Provider: s.provider, Condition: bits.TrailingZeros64(left)}
+			l := Shortfall{Provider: s.provider, Condition: bits.TrailingZeros64(left)}
 			if crit := &e.criteria[l.Condition]; crit.Amount > 0 {
 				number, _ := e.state.ClassNumber(crit.Detail)
-				room, _ := s.provider.RoomOf(number)
+				room, _ := s.provider.FreeCapacityOf(number)
 				l.Free = max(0, room.Free)
 				l.Missing = max(0, crit.Amount-l.Free)
 				l.Among = []tree.Provider{l.Provider}
 			}
-			same := func(o Lack) bool { return o.Provider == l.Provider && o.Condition == l.Condition }
-			if !slices.ContainsFunc(m.Lacks, same) {
-				m.Lacks = append(m.Lacks, l)
+			same := func(o Shortfall) bool { return o.Provider == l.Provider && o.Condition == l.Condition }
+			if !slices.ContainsFunc(m.Shortfalls, same) {
+				m.Shortfalls = append(m.Shortfalls, l)
 			}
 		}
 	}
 	for left := e.unmetByAll(); left != 0; left &= left - 1 {
-		m.Lacks = append(m.Lacks, Lack{Provider: top, Condition: bits.TrailingZeros64(left)})
+		m.Shortfalls = append(m.Shortfalls, Shortfall{Provider: top, Condition: bits.TrailingZeros64(left)})
 	}
-	for left := e.requirementMask; left != 0 && m.Lacks == nil; left &= left - 1 { // only providers that cannot contribute meet it
+	for left := e.requirementMask; left != 0 && m.Shortfalls == nil; left &= left - 1 { // only providers that cannot contribute meet it
 		if i := bits.TrailingZeros64(left); !e.meetsRequirement(i, 0, nil) {
-			m.Lacks = append(m.Lacks, Lack{Provider: top, Condition: i})
+			m.Shortfalls = append(m.Shortfalls, Shortfall{Provider: top, Condition: i})
 		}
 	}
-	if m.Lacks == nil {
-		m.Lacks = []Lack{{Provider: top, Condition: len(e.criteria)}}
+	if m.Shortfalls == nil {
+		m.Shortfalls = []Shortfall{{Provider: top, Condition: len(e.criteria)}}
 	}
 	return m
 }

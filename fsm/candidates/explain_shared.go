@@ -54,7 +54,7 @@ func (e *explainer) findShared() {
 
 // lowerAmountOn returns the largest amount below wanted that a provider could supply, or 0 if there is none.
 func lowerAmountOn(p tree.Provider, class uint32, wanted int64) int64 {
-	room, ok := p.RoomOf(class)
+	room, ok := p.FreeCapacityOf(class)
 	if !ok {
 		return 0
 	}

@@ -15,6 +15,6 @@ func (search *Search) All() iter.Seq[Candidate] {
 
 // Next returns the next candidate, or false after the last.
 func (search *Search) Next() (c Candidate, ok bool) {
-	ok = search.Into(&c)
+	ok = search.NextInto(&c)
 	return c, ok
 }

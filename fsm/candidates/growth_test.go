@@ -82,7 +82,7 @@ func countCandidates(r Request) growthCase {
 		if err != nil {
 			return 0, err
 		}
-		for c := new(Candidate); search.Into(c); {
+		for c := new(Candidate); search.NextInto(c); {
 			continue
 		}
 		if search.GaveUp() {

@@ -6,16 +6,16 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Beyond returns the error for a project that would exceed a limit by claiming the
+// CheckProjectLimit returns the error for a project that would exceed a limit by claiming the
 // request the given number of times, or nil if it would not.
-func Beyond(s *tree.State, project string, r *Request, times int64) *tree.Error {
+func CheckProjectLimit(s *tree.State, project string, r *Request, times int64) *tree.Error {
 	if s.NumLimits() == 0 {
 		return nil
 	}
 	sums := r.totalsByClass()
 	for _, g := range r.Groups {
 		for _, res := range g.Resources {
-			if rejected := s.Beyond(project, res.Class, sums[res.Class]*times); rejected != nil {
+			if rejected := s.CheckProjectLimit(project, res.Class, sums[res.Class]*times); rejected != nil {
 				return rejected
 			}
 		}
@@ -23,15 +23,15 @@ func Beyond(s *tree.State, project string, r *Request, times int64) *tree.Error 
 	return nil
 }
 
-// beyondUser is Beyond for the limits of a user.
-func beyondUser(s *tree.State, user string, r *Request, times int64) *tree.Error {
+// checkUserLimit is CheckProjectLimit for the limits of a user.
+func checkUserLimit(s *tree.State, user string, r *Request, times int64) *tree.Error {
 	if s.NumUserLimits() == 0 {
 		return nil
 	}
 	sums := r.totalsByClass()
 	for _, g := range r.Groups {
 		for _, res := range g.Resources {
-			if rejected := s.BeyondUser(user, res.Class, sums[res.Class]*times); rejected != nil {
+			if rejected := s.CheckUserLimit(user, res.Class, sums[res.Class]*times); rejected != nil {
 				return rejected
 			}
 		}

@@ -64,7 +64,7 @@ func (n namedAmount) areListedBy(p tree.Provider) bool {
 func (n namedAmount) firstHeld(pool tree.Provider, kept *keptClaim) int {
 	return slices.IndexFunc(n.ids, func(id idset.ID) bool {
 		holder, held := pool.HolderOfID(n.class, id)
-		return held && !kept.holdsByChance(holder, pool, n.class, id)
+		return held && !kept.holdsProvisionally(holder, pool, n.class, id)
 	})
 }
 
@@ -87,8 +87,8 @@ func (r *Request) checkNamedIDs(s *tree.State) error {
 		if err != nil {
 			return err
 		}
-		if len(pools) > 0 && !slices.ContainsFunc(pools, func(p tree.Provider) bool { return n.firstHeld(p, r.beside) < 0 }) {
-			e := n.refuse(tree.CodeCapacityExceeded, "%s of provider %s: id %s is in use", n.class, pools[0].Name(), n.ids[n.firstHeld(pools[0], r.beside)])
+		if len(pools) > 0 && !slices.ContainsFunc(pools, func(p tree.Provider) bool { return n.firstHeld(p, r.kept) < 0 }) {
+			e := n.refuse(tree.CodeCapacityExceeded, "%s of provider %s: id %s is in use", n.class, pools[0].Name(), n.ids[n.firstHeld(pools[0], r.kept)])
 			e.Provider = pools[0].UUID().String()
 			return e
 		}
@@ -144,7 +144,7 @@ func (f *idFilter) reach(s *tree.State) (all []tree.Index) {
 func (p *plan) addIDFilters() {
 	for n := range p.request.namedAmounts {
 		f := &idFilter{namedAmount: n, pools: n.pools(p.state)}
-		f.accept(func(pool tree.Provider) bool { return n.firstHeld(pool, p.request.beside) < 0 })
+		f.accept(func(pool tree.Provider) bool { return n.firstHeld(pool, p.request.kept) < 0 })
 		p.idFilters = append(p.idFilters, f)
 		for k := range p.kinds {
 			kind := &p.kinds[k]
@@ -181,7 +181,7 @@ func (r *Request) AllocationsOf(c *Candidate) []tree.AllocationOf {
 		all[i] = tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
 	}
 	for n := range r.namedAmounts {
-		all[n.allocationOf(c, r.beside)].IDs += idset.ListOf(n.ids)
+		all[n.allocationOf(c, r.kept)].IDs += idset.ListOf(n.ids)
 	}
 	return all
 }

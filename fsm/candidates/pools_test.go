@@ -113,7 +113,7 @@ func TestOwnPoolsDoNotHideAnOutsideOne(t *testing.T) {
 // A count among many hosts and pools takes a fixed number of steps for each, whichever runs out first.
 func TestFitAmongManyPools(t *testing.T) {
 	const size, stepsEach = 600, 40
-	for cpus, want := range map[int64]Fitting{
+	for cpus, want := range map[int64]FitCount{
 		2: {Times: 2 * size, Exact: true, Trees: size, Ends: "VCPU"},
 		8: {Times: 3 * size, Exact: true, Trees: 3 * size / 8, Ends: anAddress.Class},
 	} {

@@ -214,9 +214,9 @@ func randomPoolsCase(rng *rand.Rand) wideCase {
 func randomChange(rng *rand.Rand, w world, claims []tree.UUID) tree.Op {
 	at := rng.IntN(len(w))
 	some := tree.ByUUID(testUUID(1 + at))
-	var silent tree.SetPulses
+	var silent tree.SetHeartbeats
 	for i := range oneOf(rng, 1, 30) {
-		silent.Pulses = append(silent.Pulses, tree.PulseOf{Provider: testUUID(1 + (at+i)%len(w)), Every: 5, SilentSince: 1})
+		silent.Heartbeats = append(silent.Heartbeats, tree.HeartbeatOf{Provider: testUUID(1 + (at+i)%len(w)), Every: 5, SilentSince: 1})
 	}
 	return oneOf[tree.Op](rng,
 		silent,

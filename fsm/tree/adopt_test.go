@@ -36,7 +36,7 @@ func TestDefaultLimitsSpareOperators(t *testing.T) {
 	limited := func(ops ...Op) bool {
 		t.Helper()
 		next := mustApply(t, s, ops...)
-		enforced := next.BeyondUser("batch", "VCPU", 2) != nil
+		enforced := next.CheckUserLimit("batch", "VCPU", 2) != nil
 		equal(t, "a limit is reported", len(next.UserLimitsOf("batch")) > 0, enforced)
 		return enforced
 	}

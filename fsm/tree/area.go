@@ -18,8 +18,8 @@ func (p Provider) Area() *Area {
 	return &Area{p.s, numbers}
 }
 
-// Alone returns an Area that contains only this provider.
-func (p Provider) Alone() *Area { return &Area{p.s, []uint32{p.r.number}} }
+// AsArea returns an Area that contains only this provider.
+func (p Provider) AsArea() *Area { return &Area{p.s, []uint32{p.r.number}} }
 
 // Has reports whether the provider is in the area.
 func (a *Area) Has(p Provider) bool { return a.has(p.r.number) }

@@ -126,7 +126,7 @@ func TestWhoMayChangeWhichClaim(t *testing.T) {
 						}
 					}
 					got := codeOf(s, Txn{Ops: []Op{op}, Caller: c.caller})
-					refused := got == CodeForbidden || got.OfCaller()
+					refused := got == CodeForbidden || got.RejectsCaller()
 					if refused == want || (want && got != ofOperator) {
 						t.Errorf("%s by %s on the %s claim of %s: got the code %v, want allowed = %t", op.Kind(), c.name, end, owner, got, want)
 					}

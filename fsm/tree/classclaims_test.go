@@ -101,7 +101,7 @@ func TestScansForAClassSkipTheOtherClasses(t *testing.T) {
 	for id := range s.HoldsAmong([]string{"CUSTOM_VLAN", "CUSTOM_UNKNOWN"}) {
 		held = append(held, id)
 	}
-	for c := range s.ConsumersAmong(&Choice{Class: "CUSTOM_VLAN"}, UUID{}) {
+	for c := range s.ConsumersAmong(&ConsumerFilter{Class: "CUSTOM_VLAN"}, UUID{}) {
 		listed = append(listed, c.UUID())
 	}
 	equal(t, "holds", held, []UUID{testUUID(500)})

@@ -61,7 +61,7 @@ func TestOwnHolds(t *testing.T) {
 		{"the same below a cordon, and more elsewhere", hostCordoned, []Op{eva(mine, cpus(2), alloc("storage", "DISK_GB", 10))}, true},
 		{"beside a cordon", []Op{cordon("numa0", "")}, newHold, true},
 		{"an agent's cordon", []Op{cordon("numa1", AgentReason+"missing")}, newHold, true},
-		{"a silent host", []Op{SetPulses{[]PulseOf{{testUUID(1), Pulse{Every: 60, SilentSince: now}}}}}, newHold, true},
+		{"a silent host", []Op{SetHeartbeats{[]HeartbeatOf{{testUUID(1), Heartbeat{Every: 60, SilentSince: now}}}}}, newHold, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := start

@@ -58,7 +58,7 @@ type ClassAmount struct {
 func (s *State) TreesWith(amounts []ClassAmount) []uint32 {
 	trees := s.IndexOfRoots().Len()
 	l := treeList{make([]uint32, 0, trees), make([]int32, 0, trees*len(amounts)), true}
-	s.providers.m.EachNote(summarizeFree, func(summary *freeSummary) {
+	s.providers.m.EachSummary(summarizeFree, func(summary *freeSummary) {
 		for _, r := range *summary {
 			for i := range amounts {
 				if amounts[i].Class == r.class {

@@ -104,10 +104,10 @@ func (s Shift) shiftGPUTimes(d *draft) {
 	for i := range d.gaps {
 		g := &d.gaps[i]
 		if g.until > s.Since {
-			g.from = s.Of(g.from)
+			g.from = s.Apply(g.from)
 			g.gpuTimes = s.shiftedGPUTimes(g.gpuTimes, wrong)
 		}
-		g.until = min(s.Of(g.until), d.at) // like the start of the wrong times, by which it is found
+		g.until = min(s.Apply(g.until), d.at) // like the start of the wrong times, by which it is found
 	}
 }
 
@@ -134,7 +134,7 @@ func (s Shift) shiftedGPUTimes(old table[string, *GPUTimeRecord], wrong *gap) ta
 			return true
 		}
 		next := *r
-		next.At = s.Of(r.At)
+		next.At = s.Apply(r.At)
 		if wrong != nil {
 			if before, ok := wrong.gpuTimes.get(user); ok {
 				next.add(-decayed(before.usedAt(s.Since), r.At-s.Since))

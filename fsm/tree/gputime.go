@@ -209,7 +209,7 @@ func (s *State) checkGPUTimes() error {
 			have[r.User] = r.Held
 		}
 	}
-	s.owners(&Owned{}, func(_ ownerKey, h *holding) bool {
+	s.owners(&OwnerFilter{}, func(_ ownerKey, h *holding) bool {
 		if i, found := searchAmount(h.amounts, gpuClass); found {
 			want[h.owner.user] += h.amounts[i].amount
 		}

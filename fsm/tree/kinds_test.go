@@ -88,7 +88,7 @@ var kindsOf = map[string][]Op{
 	"SetHold":             {SetHold{}},
 	"EndHolds":            {EndHolds{}},
 	"SetLimit":            {SetLimit{}},
-	"SetPulses":           {SetPulses{}},
+	"SetHeartbeats":       {SetHeartbeats{}},
 	"SetDetails":          {SetDetails{}},
 	"SetUserLimit":        {SetUserLimit{}},
 	"AddUser":             {AddUser{}},

@@ -119,14 +119,14 @@ func (m *model) execute(op Op) Code {
 		return 0
 	case SetUnclaimed: // it affects no other operation
 		return m.withProvider(o.Host, func(*modelProvider) Code { return 0 })
-	case SetPulses:
-		for _, p := range o.Pulses {
+	case SetHeartbeats:
+		for _, p := range o.Heartbeats {
 			switch {
 			case m.providers[p.Provider] == nil || p.Every > 86400 || p.SilentSince < 0:
 			case p.Every == 0:
 				delete(m.pulses, p.Provider)
 			default:
-				m.pulses[p.Provider] = p.Pulse
+				m.pulses[p.Provider] = p.Heartbeat
 			}
 		}
 		return 0

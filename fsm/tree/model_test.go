@@ -32,7 +32,7 @@ type model struct {
 	// limits are the project limits, enforced unless beyond is set.
 	limits     map[modelLimit]int64
 	userLimits map[modelUserLimit]int64
-	pulses     map[UUID]Pulse
+	pulses     map[UUID]Heartbeat
 	beyond     bool
 	// revoked holds the users who lost a token that the state remembers.
 	revoked map[string]bool
@@ -79,7 +79,7 @@ func newModel() *model {
 	m := &model{
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
-		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Pulse{},
+		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Heartbeat{},
 		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{}, revoked: map[string]bool{},
 		operators: map[string]bool{},
 	}
@@ -138,7 +138,7 @@ func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 		}
 		maps.DeleteFunc(next.names[OfConsumer], func(uuid UUID, _ string) bool { return next.consumers[uuid] == nil })
 		maps.DeleteFunc(next.expired, func(uuid UUID, _ modelExpired) bool { return next.consumers[uuid] != nil })
-		maps.DeleteFunc(next.pulses, func(uuid UUID, _ Pulse) bool { return next.providers[uuid] == nil })
+		maps.DeleteFunc(next.pulses, func(uuid UUID, _ Heartbeat) bool { return next.providers[uuid] == nil })
 		maps.DeleteFunc(next.ends, func(uuid UUID, _ Hold) bool { return next.consumers[uuid] == nil })
 	}
 	next.revision++
@@ -363,7 +363,7 @@ func content(s *State) string {
 		if c := p.Cordon(); c != nil {
 			fmt.Fprintf(&b, " cordon %v", *c)
 		}
-		if pulse, ok := p.Pulse(); ok {
+		if pulse, ok := p.Heartbeat(); ok {
 			fmt.Fprintf(&b, " pulse %v", pulse)
 		}
 	}

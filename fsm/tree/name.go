@@ -111,9 +111,9 @@ func (t *tables) checkNewName(o SetName) *Error {
 	return nil
 }
 
-// Refuses returns the error for an invalid or taken name, or nil. The object need not exist yet. If
+// CheckName returns the error for an invalid or taken name, or nil. The object need not exist yet. If
 // another consumer has the name, the error's Consumer field identifies it.
-func (s *State) Refuses(o SetName) *Error {
+func (s *State) CheckName(o SetName) *Error {
 	e := s.checkNewName(o)
 	if holder, taken := s.Named(o.Of, o.Name); e != nil && taken && o.Of == OfConsumer {
 		e.Consumer = holder.String()

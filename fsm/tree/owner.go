@@ -199,24 +199,24 @@ func (s *State) checkHoldings() error {
 	return err
 }
 
-// Owned filters consumers by project, user and type. A consumer must match one value of each non-empty
+// OwnerFilter selects consumers by project, user and type. A consumer must match one value of each non-empty
 // list.
-type Owned struct {
+type OwnerFilter struct {
 	Projects, Users, Types []string
 }
 
-func (w *Owned) matchesAll() bool {
+func (w *OwnerFilter) matchesAll() bool {
 	return len(w.Projects) == 0 && len(w.Users) == 0 && len(w.Types) == 0
 }
 
-func (w *Owned) matchesOwner(o owner) bool {
+func (w *OwnerFilter) matchesOwner(o owner) bool {
 	among := func(list []string, value string) bool { return len(list) == 0 || slices.Contains(list, value) }
 	return among(w.Projects, o.project) && among(w.Users, o.user) && among(w.Types, o.kind)
 }
 
 // owners calls f with the holding of each matching owner, until f returns false. If projects are given,
 // it scans only their key ranges, narrowed further by the given users.
-func (t *tables) owners(w *Owned, f func(ownerKey, *holding) bool) {
+func (t *tables) owners(w *OwnerFilter, f func(ownerKey, *holding) bool) {
 	more := true
 	visit := func(k ownerKey, h *holding) bool {
 		more = !w.matchesOwner(*k.owner) || f(k, h)

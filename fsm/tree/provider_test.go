@@ -75,7 +75,7 @@ func TestProviderNumbersAreNotReused(t *testing.T) {
 }
 
 func TestProviderNumbersRunOut(t *testing.T) {
-	b := NewBuilder(Meta{NextProvider: 1<<32 - 1, NextClass: firstCustom, NextTrait: firstCustom}, InTurn)
+	b := NewBuilder(Meta{NextProvider: 1<<32 - 1, NextClass: firstCustom, NextTrait: firstCustom}, RunInline)
 	s, err := b.Build()
 	if err != nil {
 		t.Fatal(err)

@@ -143,7 +143,7 @@ func (t *tables) setLimit(project string, class uint32, amount int64) {
 
 // projectUsage returns the total amount of a class allocated to a project.
 func (t *tables) projectUsage(project string, class uint32) (sum int64) {
-	t.owners(&Owned{Projects: []string{project}}, func(_ ownerKey, h *holding) bool {
+	t.owners(&OwnerFilter{Projects: []string{project}}, func(_ ownerKey, h *holding) bool {
 		if i, found := searchAmount(h.amounts, class); found {
 			sum += h.amounts[i].amount
 		}
@@ -260,9 +260,9 @@ func (b *BeyondLimit) toError() *Error {
 	return e
 }
 
-// Beyond returns the error that a claim would get for adding more of a class to the project's usage, or
+// CheckProjectLimit returns the error that a claim would get for adding more of a class to the project's usage, or
 // nil if that is within the limit.
-func (s *State) Beyond(project, class string, more int64) *Error {
+func (s *State) CheckProjectLimit(project, class string, more int64) *Error {
 	if s.numLimits == 0 {
 		return nil
 	}

@@ -15,14 +15,14 @@ type records struct {
 	providers []ProviderRecord
 	consumers []ConsumerRecord
 
-	goneProviders, goneConsumers []GoneRecord
+	goneProviders, goneConsumers []TombstoneRecord
 	names                        []NameRecord
 	cordons                      []CordonRecord
 	holds                        []HoldRecord
 	limits                       []LimitRecord
 	userLimits                   []UserLimitRecord
 	details                      []DetailsRecord
-	pulses                       []PulseRecord
+	pulses                       []HeartbeatRecord
 	users                        []User
 	revoked                      []RevokedToken
 	expired                      []ExpiredClaim
@@ -33,11 +33,11 @@ type records struct {
 func recordsOf(s *State) *records {
 	r := &records{
 		meta: s.Meta(), classes: slices.Collect(s.ClassRecords()), traits: slices.Collect(s.TraitRecords()),
-		goneProviders: slices.Collect(s.GoneProviderRecords()), goneConsumers: slices.Collect(s.GoneConsumerRecords()),
+		goneProviders: slices.Collect(s.ProviderTombstones()), goneConsumers: slices.Collect(s.ConsumerTombstones()),
 		names: slices.Collect(s.NameRecords()), cordons: slices.Collect(s.CordonRecords()),
 		holds: slices.Collect(s.HoldRecords()), limits: slices.Collect(s.LimitRecords()),
 		userLimits: slices.Collect(s.UserLimitRecords()), details: slices.Collect(s.DetailsRecords()),
-		pulses: slices.Collect(s.PulseRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
+		pulses: slices.Collect(s.HeartbeatRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
 		expired: slices.Collect(s.ExpiredClaims()), unclaimed: slices.Collect(s.UnclaimedRecords()), gpuTimes: slices.Collect(s.GPUTimeRecords()),
 	}
 	for p := range s.ProviderRecords() {
@@ -53,7 +53,7 @@ func recordsOf(s *State) *records {
 }
 
 func (r *records) build() (*State, error) {
-	b := NewBuilder(r.meta, InTurn)
+	b := NewBuilder(r.meta, RunInline)
 	for _, c := range r.classes {
 		b.AddClass(c)
 	}
@@ -67,10 +67,10 @@ func (r *records) build() (*State, error) {
 		b.AddConsumer(c)
 	}
 	for _, g := range r.goneProviders {
-		b.AddGoneProvider(g)
+		b.AddProviderTombstone(g)
 	}
 	for _, g := range r.goneConsumers {
-		b.AddGoneConsumer(g)
+		b.AddConsumerTombstone(g)
 	}
 	for _, n := range r.names {
 		b.AddName(n)
@@ -91,7 +91,7 @@ func (r *records) build() (*State, error) {
 		b.AddHold(h)
 	}
 	for _, p := range r.pulses {
-		b.AddPulse(p)
+		b.AddHeartbeat(p)
 	}
 	for _, u := range r.users {
 		b.AddUser(u)
@@ -120,7 +120,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 		"with deleted records": mustApply(t, sample(t).WithRules(RulesSecond), Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}),
 		"with cordons":         mustApply(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
 		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
-		"with pulses":          mustApply(t, sample(t), SetPulses{[]PulseOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
+		"with pulses":          mustApply(t, sample(t), SetHeartbeats{[]HeartbeatOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
 		"with people":          mustApply(t, sample(t), SetUserLimit{EveryUser, "VCPU", 1}, SetDetails{Consumer: testUUID(guest), PID: 7}),
 		"with users":           mustApply(t, sample(t), addUser("user", "admin", 1), SetUserToken{"user", "default", TokenHash{2}}),
 		"with limits":          mustApply(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),

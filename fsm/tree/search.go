@@ -45,21 +45,21 @@ func (p Provider) EachInventory(f func(class uint32, capacity, used int64)) {
 	}
 }
 
-// Room is the free capacity of one inventory, with its unit constraints.
-type Room struct {
+// FreeCapacity is what can still be claimed of one inventory, with its unit constraints.
+type FreeCapacity struct {
 	MinUnit, MaxUnit, StepSize int64
 	// Free is Capacity less what is used; negative after an over-commit.
 	Free, Capacity int64
 }
 
 // Fits reports whether the amount can be claimed by one request.
-func (r Room) Fits(amount int64) bool {
+func (r FreeCapacity) Fits(amount int64) bool {
 	return amount >= r.MinUnit && amount <= r.MaxUnit && amount%r.StepSize == 0 && amount <= r.Free
 }
 
-// RoomOf returns the provider's free capacity of the class with the given number. For a numbered inventory,
+// FreeCapacityOf returns the provider's free capacity of the class with the given number. For a numbered inventory,
 // MaxUnit is at most the number of ids that a claim can have.
-func (p Provider) RoomOf(class uint32) (Room, bool) {
+func (p Provider) FreeCapacityOf(class uint32) (FreeCapacity, bool) {
 	for i := range p.r.inventories { // few: faster than a binary search
 		if inv := &p.r.inventories[i]; inv.class == class {
 			capacity := inv.capacity()
@@ -67,10 +67,10 @@ func (p Provider) RoomOf(class uint32) (Room, bool) {
 			if p.r.rangesOf(class) != "" {
 				maxUnit = min(maxUnit, maxConsumerIDs)
 			}
-			return Room{int64(inv.minUnit), maxUnit, int64(inv.stepSize), capacity - inv.used, capacity}, true
+			return FreeCapacity{int64(inv.minUnit), maxUnit, int64(inv.stepSize), capacity - inv.used, capacity}, true
 		}
 	}
-	return Room{}, false
+	return FreeCapacity{}, false
 }
 
 // FreeOf returns the provider's free and total capacity of the class with the given number. free is
@@ -114,7 +114,9 @@ func (p Provider) EachAggregate(f func(UUID) bool) {
 
 // AppendSubtree appends the provider and all its descendants, parents before
 // children, and returns the extended slice.
-func (p Provider) AppendSubtree(to []Provider) []Provider { return new(Kin).AppendSubtree(p, to) }
+func (p Provider) AppendSubtree(to []Provider) []Provider {
+	return new(ChildWalker).AppendSubtree(p, to)
+}
 
 // Index is the set of providers under one key of an index. The zero Index is empty.
 type Index struct {

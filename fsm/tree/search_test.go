@@ -34,7 +34,7 @@ func TestSearchAccessorsMatchQueries(t *testing.T) {
 			}
 			compared += checkIndex(t, s.IndexOfRoots(), s.Roots(after), after)
 		}
-		var kin Kin
+		var kin ChildWalker
 		for p := range s.Providers(0) {
 			checkProviderAccessors(t, s, p)
 			equal(t, "children", kin.AppendChildren(p, nil), slices.Collect(p.Children()))
@@ -58,7 +58,7 @@ func checkTreesWith(t *testing.T, s *State, amounts []ClassAmount) int {
 		for _, a := range amounts {
 			var free int64
 			for _, p := range root.Subtree() {
-				room, _ := p.RoomOf(a.Class)
+				room, _ := p.FreeCapacityOf(a.Class)
 				free += max(0, room.Free)
 			}
 			enough = enough && free >= a.Amount
@@ -119,8 +119,8 @@ func checkProviderAccessors(t *testing.T, s *State, p Provider) {
 	equal(t, "aggregates", aggregates, p.Aggregates())
 	for _, i := range p.Inventories() {
 		number, _ := s.ClassNumber(i.Class)
-		room, ok := p.RoomOf(number)
-		want := Room{i.MinUnit, i.MaxUnit, i.StepSize, i.Capacity() - i.Used, i.Capacity()}
+		room, ok := p.FreeCapacityOf(number)
+		want := FreeCapacity{i.MinUnit, i.MaxUnit, i.StepSize, i.Capacity() - i.Used, i.Capacity()}
 		if !ok || room != want {
 			t.Errorf("room of %s is %v, want %v", i.Class, room, want)
 		}
@@ -129,14 +129,14 @@ func checkProviderAccessors(t *testing.T, s *State, p Provider) {
 	checkIndex(t, s.IndexOfOne(p), func(yield func(Provider) bool) { yield(p) }, 0)
 }
 
-// Room.Fits is true exactly if the claim succeeds.
+// FreeCapacity.Fits is true exactly if the claim succeeds.
 func TestRoomFitsMatchesClaim(t *testing.T) {
 	s := mustApply(t, sample(t), setInventories("host", inv("VCPU", 1)), claimOp(absent, alloc("host", "VCPU", 1)), setInventories("host", inv("VCPU", 2, reserved(2))))
 	for _, c := range []struct{ provider, class string }{
 		{"numa0", "VCPU"}, {"nic", "SRIOV_NET_VF"}, {"storage", "DISK_GB"}, {"host", "VCPU"},
 	} {
 		number, _ := s.ClassNumber(c.class)
-		room, _ := mustFind(t, s, c.provider).RoomOf(number)
+		room, _ := mustFind(t, s, c.provider).FreeCapacityOf(number)
 		for amount := int64(1); amount < 1100; amount++ {
 			_, _, err := s.Apply(now, Txn{Ops: []Op{claimOp(absent+1, alloc(c.provider, c.class, amount))}}, nil)
 			if room.Fits(amount) != (err == nil) {
@@ -144,7 +144,7 @@ func TestRoomFitsMatchesClaim(t *testing.T) {
 			}
 		}
 	}
-	if _, ok := mustFind(t, s, "host").RoomOf(12345); ok {
+	if _, ok := mustFind(t, s, "host").FreeCapacityOf(12345); ok {
 		t.Error("room of an unknown class")
 	}
 	if (Index{}).Len() != 0 {

@@ -6,7 +6,7 @@ import (
 
 func TestService(t *testing.T) {
 	s := mustApply(t, sample(t), CreateTrait{"CUSTOM_X"})
-	if v := s.Service(); !v.Full() || v.Out(mustFind(t, s, "nic")) {
+	if v := s.Service(); !v.AllInService() || v.IsOut(mustFind(t, s, "nic")) {
 		t.Error("something is out of service at first")
 	}
 	s = mustApply(t, s, CordonProvider{Provider: ByName("numa0"), Reason: "fan"}, ChangeTraits{Add, ByName("storage"), []string{DisabledTrait}})
@@ -35,7 +35,7 @@ func TestService(t *testing.T) {
 					t.Errorf("%s: the cordon is %v", p.Name(), why.Cordon)
 				}
 			}
-			if have != want[p.Name()] || v.Out(p) != (have != "") || v.Ends(p) != (have == p.Name()) {
+			if have != want[p.Name()] || v.IsOut(p) != (have != "") || v.IsOutItself(p) != (have == p.Name()) {
 				t.Errorf("%s is out of service by %q, want %q", p.Name(), have, want[p.Name()])
 			}
 		}
@@ -64,7 +64,7 @@ func BenchmarkOutage(b *testing.B) {
 	}
 	v, all := s.Service(), mustFind(b, s, "rack").Subtree()
 	for i := 0; b.Loop(); i++ {
-		if v.Out(all[i%len(all)]) {
+		if v.IsOut(all[i%len(all)]) {
 			b.Fatal("a provider is out of service")
 		}
 	}

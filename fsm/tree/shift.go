@@ -9,8 +9,8 @@ type Shift struct {
 	Revision uint64
 }
 
-// Of returns t, moved if it is one of the wrong times. Zero, which means "none", is never moved.
-func (s Shift) Of(t Time) Time {
+// Apply returns t, moved if it is one of the wrong times. Zero, which means "none", is never moved.
+func (s Shift) Apply(t Time) Time {
 	if t == 0 || t < s.Since {
 		return t
 	}
@@ -40,11 +40,11 @@ func (s Shift) shiftRecords(d *draft) error {
 	}
 	for _, r := range before.allExpired() {
 		next := *r
-		next.Started = s.Of(r.Started)
-		next.Expired = s.Of(r.Expired)
-		next.Counted = s.Of(r.Counted)
+		next.Started = s.Apply(r.Started)
+		next.Expired = s.Apply(r.Expired)
+		next.Counted = s.Apply(r.Counted)
 		if s.movesEnd(r.Hold, r.Started) {
-			next.Hold.Until = s.Of(r.Hold.Until)
+			next.Hold.Until = s.Apply(r.Hold.Until)
 		}
 		if err := d.putExpired(&next); err != nil {
 			return err
@@ -52,7 +52,7 @@ func (s Shift) shiftRecords(d *draft) error {
 	}
 	for r := range before.RevokedTokens() {
 		if r.At >= s.Since {
-			r.At = s.Of(r.At)
+			r.At = s.Apply(r.At)
 			d.revokedTokens.set(string(r.Hash[:]), &r)
 		}
 	}
@@ -60,7 +60,7 @@ func (s Shift) shiftRecords(d *draft) error {
 		return err
 	}
 	s.shiftGPUTimes(d)
-	if err := s.shiftPulses(d); err != nil {
+	if err := s.shiftHeartbeats(d); err != nil {
 		return err
 	}
 	for p := range before.Providers(0) {
@@ -71,7 +71,7 @@ func (s Shift) shiftRecords(d *draft) error {
 			return err
 		}
 		next := *p.r
-		next.created, next.updated = s.Of(next.created), s.Of(next.updated)
+		next.created, next.updated = s.Apply(next.created), s.Apply(next.updated)
 		d.providers.set(next.number, &next)
 	}
 	return nil
@@ -83,9 +83,9 @@ func (s Shift) shiftJobs(d *draft) error {
 			continue
 		}
 		next := *j
-		next.Submitted = s.Of(j.Submitted)
-		next.Started = s.Of(j.Started)
-		next.Ended = s.Of(j.Ended)
+		next.Submitted = s.Apply(j.Submitted)
+		next.Started = s.Apply(j.Started)
+		next.Ended = s.Apply(j.Ended)
 		if err := d.putJob(&next); err != nil {
 			return err
 		}
@@ -93,15 +93,15 @@ func (s Shift) shiftJobs(d *draft) error {
 	return nil
 }
 
-// shiftPulses moves the last heartbeats of silent hosts, up to which the jobs there count as running.
-func (s Shift) shiftPulses(d *draft) error {
+// shiftHeartbeats moves the last heartbeats of silent hosts, up to which the jobs there count as running.
+func (s Shift) shiftHeartbeats(d *draft) error {
 	if d.rules < RulesSixth {
 		return nil
 	}
 	before := &State{tables: *d.base}
-	for r := range before.PulseRecords() {
-		r.SilentSince = s.Of(r.SilentSince)
-		if err := d.setPulse(r.Provider, r.Pulse); err != nil {
+	for r := range before.HeartbeatRecords() {
+		r.SilentSince = s.Apply(r.SilentSince)
+		if err := d.setHeartbeat(r.Provider, r.Heartbeat); err != nil {
 			return err
 		}
 	}
@@ -114,7 +114,7 @@ func (s Shift) shiftClaim(d *draft, c Consumer) error {
 			return err
 		}
 		next := old
-		next.Until = s.Of(old.Until)
+		next.Until = s.Apply(old.Until)
 		d.holds.set(c.uuid, next)
 		d.holdLog = append(d.holdLog, write[UUID, Hold]{c.uuid, &old, &next})
 	}
@@ -122,7 +122,7 @@ func (s Shift) shiftClaim(d *draft, c Consumer) error {
 		return nil
 	}
 	next := *c.r
-	next.created, next.updated = s.Of(next.created), s.Of(next.updated)
+	next.created, next.updated = s.Apply(next.created), s.Apply(next.updated)
 	return d.putConsumer("shift consumer", c.uuid, c.r, &next)
 }
 

@@ -43,7 +43,7 @@ func TestShiftMovesOnlyWrongTimes(t *testing.T) {
 
 func TestShiftOfATime(t *testing.T) {
 	for from, want := range map[Time]Time{0: 0, 9: 9, 10: 1, 20: 1, 25: 5} {
-		equal(t, fmt.Sprint("the time ", from), Shift{By: -20, Since: 10}.Of(from), want)
+		equal(t, fmt.Sprint("the time ", from), Shift{By: -20, Since: 10}.Apply(from), want)
 	}
-	equal(t, "no time, if all times are wrong", Shift{By: 5}.Of(0), 0)
+	equal(t, "no time, if all times are wrong", Shift{By: 5}.Apply(0), 0)
 }

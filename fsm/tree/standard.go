@@ -28,8 +28,8 @@ func StandardResourceClasses() []string { return strings.Fields(standardClasses)
 // StandardTraits returns the traits every state has, in number order.
 func StandardTraits() []string { return strings.Fields(standardTraits) }
 
-// NewerNames returns the standard names that this binary knows but the initial state lacks.
-func NewerNames() AddStandardNames {
+// AddedStandardNames returns the standard names that this binary knows but the initial state lacks.
+func AddedStandardNames() AddStandardNames {
 	names, err := parseNewer(newerNames)
 	if err != nil {
 		panic(err) // the file is embedded, and a test parses it
@@ -54,8 +54,8 @@ func parseNewer(text string) (AddStandardNames, error) {
 	return names, nil
 }
 
-// LacksOf returns those of the names that the state does not have.
-func (s *State) LacksOf(names AddStandardNames) AddStandardNames {
+// MissingNames returns those of the names that the state does not have.
+func (s *State) MissingNames(names AddStandardNames) AddStandardNames {
 	return AddStandardNames{s.classes.missing(names.Classes), s.traits.missing(names.Traits)}
 }
 

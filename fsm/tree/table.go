@@ -53,7 +53,7 @@ func (t *numbered[V, N]) ascend(n uint32, f func(uint32, *V) bool) { t.m.Ascend(
 
 // ledgers holds the write token for the persistent.Ledger tables. edit is nil in a State.
 type ledgers struct {
-	line persistent.Line
+	line persistent.Lineage
 	edit *persistent.Edit
 	// permanent is set if writes will never be rolled back, which allows the ledgers' cheaper
 	// append-only writes.

@@ -43,7 +43,7 @@ func TestTwinWalkerListsWhatDiffers(t *testing.T) {
 		"a trait":      ChangeTraits{Provider: ByName(odd), Traits: []string{"CUSTOM_PUBLIC"}},
 		"an aggregate": ChangeAggregates{Provider: ByName(odd), Aggregates: []UUID{testUUID(1)}},
 		"a cordon":     CordonProvider{Provider: ByName(odd), Reason: "reserved"},
-		"silence":      SetPulses{Pulses: []PulseOf{{Provider: testUUID(1502), Every: 5, SilentSince: 1}}},
+		"silence":      SetHeartbeats{Heartbeats: []HeartbeatOf{{Provider: testUUID(1502), Every: 5, SilentSince: 1}}},
 		"a child":      create(size+2, "child", odd),
 	} {
 		w := TwinWalker{Enough: func(Provider) int64 { return 2 }}

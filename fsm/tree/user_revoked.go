@@ -69,10 +69,10 @@ func (d *draft) hasRevokedToken(user string) (found bool) {
 
 // consumersOf returns up to limit consumers of a user, without their allocations.
 func (d *draft) consumersOf(user string, limit int) []ConsumerClaim {
-	current, owned := &State{tables: *d.tables}, &Choice{Users: []string{user}}
+	current, owned := &State{tables: *d.tables}, &ConsumerFilter{Users: []string{user}}
 	var found []ConsumerClaim
 	for c := range current.ConsumersAmong(owned, UUID{}) {
-		if !owned.Holds(c) {
+		if !owned.Matches(c) {
 			continue
 		}
 		if found = append(found, ConsumerClaim{Consumer: c.UUID()}); len(found) == limit {

@@ -181,7 +181,7 @@ func (t *tables) setUserLimit(key userClass, amount int64) {
 	if !tracked {
 		sign = -1
 	}
-	t.owners(&Owned{}, func(_ ownerKey, h *holding) bool {
+	t.owners(&OwnerFilter{}, func(_ ownerKey, h *holding) bool {
 		if i, found := searchAmount(h.amounts, key.class); found {
 			t.addUserUsage(userClass{key.class, h.owner.user}, sign*h.amounts[i].amount)
 		}
@@ -257,8 +257,8 @@ func (t *tables) beyondUserLimit(key userClass, more int64) *Error {
 	return e
 }
 
-// BeyondUser is Beyond for the limits of a user.
-func (s *State) BeyondUser(user, class string, more int64) *Error {
+// CheckUserLimit is CheckProjectLimit for the limits of a user.
+func (s *State) CheckUserLimit(user, class string, more int64) *Error {
 	number, ok := s.classes.number(class)
 	if !ok {
 		return nil
@@ -354,7 +354,7 @@ func (s *State) checkUserLimits() error {
 		return nil
 	}
 	want, have := map[userClass]int64{}, map[userClass]int64{}
-	s.owners(&Owned{}, func(_ ownerKey, h *holding) bool {
+	s.owners(&OwnerFilter{}, func(_ ownerKey, h *holding) bool {
 		for _, a := range h.amounts {
 			if _, tracked := s.limitedUser(a.class); tracked {
 				want[userClass{a.class, h.owner.user}] += a.amount

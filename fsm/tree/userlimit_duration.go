@@ -157,9 +157,9 @@ func formatSeconds(seconds int64) string {
 	return b.String()
 }
 
-// BeyondDuration returns the error that a new claim of the user would get for lasting the given number
+// CheckDurationLimit returns the error that a new claim of the user would get for lasting the given number
 // of microseconds, or nil.
-func (s *State) BeyondDuration(user string, duration int64) *Error {
+func (s *State) CheckDurationLimit(user string, duration int64) *Error {
 	seconds, limited := s.userLimit(userClass{durationClass, user})
 	if !limited || duration <= seconds*second {
 		return nil

@@ -73,7 +73,7 @@ func TestAddStandardNames(t *testing.T) {
 	equal(t, "classes", s.ResourceClasses(), append(StandardResourceClasses(), "NEW_CLASS"))
 	equal(t, "traits", s.Traits(), append(StandardTraits(), "HW_NEW", "HW_NEWER", "CUSTOM_A", "CUSTOM_B"))
 	equal(t, "meta", s.Meta(), Meta{Revision: 1, NextProvider: 1, NextClass: firstCustom, NextTrait: firstCustom + 2})
-	equal(t, "what is lacking", s.LacksOf(AddStandardNames{[]string{"VCPU"}, []string{"HW_NEW", "HW_NEWEST"}}), AddStandardNames{[]string{}, []string{"HW_NEWEST"}})
+	equal(t, "what is lacking", s.MissingNames(AddStandardNames{[]string{"VCPU"}, []string{"HW_NEW", "HW_NEWEST"}}), AddStandardNames{[]string{}, []string{"HW_NEWEST"}})
 	if err := s.Check(); err != nil {
 		t.Error(err)
 	}
@@ -89,8 +89,8 @@ func TestAddStandardNames(t *testing.T) {
 
 // The embedded newer names are valid, and are not in the initial state.
 func TestNewerNames(t *testing.T) {
-	names := NewerNames()
-	equal(t, "names that the first state lacks", New().LacksOf(names), names)
+	names := AddedStandardNames()
+	equal(t, "names that the first state lacks", New().MissingNames(names), names)
 	if !names.IsEmpty() {
 		mustApply(t, New(), names)
 	}

@@ -34,7 +34,7 @@ type writeSet struct {
 	names      []write[nameKey, string]
 	holds      []write[UUID, Hold]
 	limits     []write[limitKey, int64]
-	pulses     []write[uint32, Pulse]
+	pulses     []write[uint32, Heartbeat]
 	details    []write[UUID, Details]
 	userLimits []write[userClass, int64]
 	users      []write[string, User]

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Alike returns the first of names that differs from name but is easily taken for it. Beyond what
+// FindSimilar returns the first of names that differs from name but is easily taken for it. Beyond what
 // NormalizeName ignores, it ignores case, repeated blanks, the choice of separator, and Cyrillic or Greek
 // letters that look like Latin ones. That is reason for a warning, but not for a rejection.
-func Alike(name string, names []string) (other string, found bool) {
+func FindSimilar(name string, names []string) (other string, found bool) {
 	want := skeleton(name)
 	for _, other := range names {
 		if other != name && skeleton(other) == want {
@@ -43,7 +43,7 @@ func skeleton(name string) string {
 	}, strings.Join(strings.Fields(norm.NFKC.String(NormalizeName(name))), " "))
 }
 
-// Describe returns the text of a warning about a result of Alike. kind is a noun such as "user".
+// Describe returns the text of a warning about a result of FindSimilar. kind is a noun such as "user".
 func Describe(kind, name, other string) string {
 	return fmt.Sprintf("the %s %+q looks like %+q, but they are different names", kind, name, other)
 }

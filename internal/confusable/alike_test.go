@@ -11,8 +11,8 @@ func TestAlike(t *testing.T) {
 		"Ann": "ann", "vision ": "vision", "vi\u200bsion": "vision", "visi\u043en": "vision", "ｖision": "vision", "GPU-1": "gpu-1", "gpu_1": "gpu-1",
 		"deep  learning": "deep learning", "ТЕСТ": "тест", "ann": "", "anna": "", "gpu-2": "", "gpu-1-1": "",
 	} {
-		if got, found := Alike(name, known); got != want || found != (want != "") {
-			t.Errorf("Alike(%+q) = %q, %v; want %q", name, got, found, want)
+		if got, found := FindSimilar(name, known); got != want || found != (want != "") {
+			t.Errorf("FindSimilar(%+q) = %q, %v; want %q", name, got, found, want)
 		}
 	}
 	if n := utf8.RuneCountInString(foreignLetters); n != len(latinLetters) || n*bytesPerForeignLetter != len(foreignLetters) {

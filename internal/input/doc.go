@@ -2,7 +2,7 @@
 // them. Every file that the product reads goes through it: YAML and JSON through
 // the subpackage document, certificates through PEM, tokens and passwords through
 // Secret, lists through List, and everything else through Text. Numbers, durations
-// and booleans each have one parser, used everywhere: ParseNumber (with Whole,
+// and booleans each have one parser, used everywhere: ParseNumber (with Integer,
 // Natural and Ratio), Duration and Bool.
 //
 // # Guarantees

@@ -150,8 +150,8 @@ func hasUniformSeparator(digits string) bool {
 	return true
 }
 
-// Whole parses an integer, such as a count or a limit.
-func Whole(text string) (int64, error) {
+// Integer parses an integer, such as a count or a limit.
+func Integer(text string) (int64, error) {
 	integer, err := parseInteger(text, "a whole number")
 	if err == nil && !integer.IsInt64() {
 		err = fmt.Errorf("a whole number is needed, but %q is too large", text)

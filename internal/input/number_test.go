@@ -13,7 +13,7 @@ func TestWhole(t *testing.T) {
 		"010": 10, "0": 0, "00": 0, "+8": 8, "-3": -3, "\u22123": -3, " 12\u00a0": 12, "16,384": 16384, "1_000_000": 1000000, "12'345": 12345, "9 000": 9000,
 		"1e3": 1000, "1.5E3": 1500, "8.0": 8, "0x1F": 31, "0b101": 5, "0o17": 15, "9223372036854775807": 9223372036854775807,
 	} {
-		if got, err := input.Whole(text); err != nil || got != want {
+		if got, err := input.Integer(text); err != nil || got != want {
 			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
 		}
 	}
@@ -22,7 +22,7 @@ func TestWhole(t *testing.T) {
 		"1.234.567": "", "1,234_567": "", "2.5": "", "1e99": "too large", "9223372036854775808": "too large", ".": "", "--1": "", "+-1": "", "1e": "",
 		strings.Repeat("9", 1000): "",
 	} {
-		if got, err := input.Whole(text); err == nil || !strings.Contains(err.Error(), wantErr) || !strings.Contains(err.Error(), "a whole number is needed") {
+		if got, err := input.Integer(text); err == nil || !strings.Contains(err.Error(), wantErr) || !strings.Contains(err.Error(), "a whole number is needed") {
 			t.Errorf("%q: %d, %v; want %q", text, got, err, wantErr)
 		}
 	}

@@ -15,9 +15,9 @@ func IsMarked(hasTrait func(name string) bool) bool {
 	return hasTrait(ComputeNode) || hasTrait(CustomHost)
 }
 
-// IsThing reports whether a resource class also occurs outside computers, as benches, addresses and
+// IsGenericClass reports whether a resource class also occurs outside computers, as benches, addresses and
 // disks do. Such a class is no sign that its provider belongs to a machine.
 // The web page has a copy of this rule in find.js.
-func IsThing(class string) bool {
+func IsGenericClass(class string) bool {
 	return strings.HasPrefix(class, "CUSTOM_") || class == "IPV4_ADDRESS" || class == "DISK_GB"
 }

@@ -7,7 +7,7 @@ func TestIsThing(t *testing.T) {
 		"CUSTOM_BENCH": true, "IPV4_ADDRESS": true, "DISK_GB": true,
 		"VCPU": false, "MEMORY_MB": false, "PGPU": false, "SRIOV_NET_VF": false,
 	} {
-		if got := IsThing(class); got != want {
+		if got := IsGenericClass(class); got != want {
 			t.Errorf("%s: got %t, want %t", class, got, want)
 		}
 	}

@@ -56,7 +56,7 @@ func failpointFaults() []fault {
 			crashSpec{failpoint.VoteBefore, 4, anyNode, elect}, crashSpec{failpoint.VoteAfter, 4, anyNode, elect},
 			crashSpec{failpoint.VoteUnlisted, 1, anyNode, loseAll}),
 		of("failpoint-aside", "while it quarantines its corrupt directory", rebuildBounds,
-			crashSpec{failpoint.AsideStep, 10, anyNode, loseSegment}),
+			crashSpec{failpoint.QuarantineStep, 10, anyNode, loseSegment}),
 	}
 	for i := range all {
 		if name := all[i].name; name == "failpoint-snapshot" || name == "failpoint-install" {
@@ -175,7 +175,7 @@ func (r *run) crashAt(ctx context.Context, record recordFunc, d crashSpec) error
 			return err
 		}
 	}
-	if d.point == failpoint.AsideStep || d.point == failpoint.VoteUnlisted {
+	if d.point == failpoint.QuarantineStep || d.point == failpoint.VoteUnlisted {
 		return r.awaitVoter(ctx, node, old.RaftID) // under a new identity
 	}
 	return nil

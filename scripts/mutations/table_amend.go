@@ -42,7 +42,7 @@ func amendMutations() []mutation {
 			name: "amend-ignores-kept",
 			bug:  "a claim moves to a host that can't use its subnet",
 			edits: []edit{{
-				file: "fsm/candidates/beside.go",
+				file: "fsm/candidates/amend_kept.go",
 				old:  "return canUseAll(m.state, whole, m.kept.providers) &&",
 				new:  "return canUseAll(m.state, whole, nil) &&",
 			}},

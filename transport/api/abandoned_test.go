@@ -22,7 +22,7 @@ type blockingNode struct {
 	leaderIsSilent bool
 }
 
-func (n blockingNode) ChooseInTurn(ctx context.Context, _ cluster.Question, _ cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+func (n blockingNode) ChooseOrWait(ctx context.Context, _ cluster.SchedulingRequest, _ cluster.WaitOptions) (fsm.Result, *cluster.Waiting, error) {
 	<-ctx.Done()
 	return fsm.Result{}, nil, &cluster.Error{Code: cluster.CodeOutcomeUnknown}
 }

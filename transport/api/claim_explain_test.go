@@ -19,7 +19,7 @@ type rejectingQueueNode struct {
 	rejection *tree.Error
 }
 
-func (n rejectingQueueNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+func (n rejectingQueueNode) ChooseOrWait(context.Context, cluster.SchedulingRequest, cluster.WaitOptions) (fsm.Result, *cluster.Waiting, error) {
 	return fsm.Result{Refused: n.rejection}, nil, nil
 }
 
@@ -64,7 +64,7 @@ type laggingLeaderNode struct {
 	first *sync.Once
 }
 
-func (n laggingLeaderNode) ChooseInTurn(context.Context, cluster.Question, cluster.Turn) (result fsm.Result, waiting *cluster.Waiting, _ error) {
+func (n laggingLeaderNode) ChooseOrWait(context.Context, cluster.SchedulingRequest, cluster.WaitOptions) (result fsm.Result, waiting *cluster.Waiting, _ error) {
 	waiting = &cluster.Waiting{Ticket: "ticket", Cause: "room"}
 	n.first.Do(func() {
 		result.Refused = &tree.Error{Code: tree.CodeInvalid, Op: -1}

@@ -21,7 +21,7 @@ type hookedNode struct {
 	happens func()
 }
 
-func (m *hookedNode) Choose(ctx context.Context, q cluster.Question) (fsm.Result, error) {
+func (m *hookedNode) Choose(ctx context.Context, q cluster.SchedulingRequest) (fsm.Result, error) {
 	r, err := m.Node.Choose(ctx, q)
 	if happens := m.happens; happens != nil && err == nil && r.Refused != nil {
 		m.happens = nil

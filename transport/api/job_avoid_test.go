@@ -77,7 +77,7 @@ func TestOutOfTouchJobCountsForMaxRunningUntilItsEnd(t *testing.T) {
 	deferred := jobSpec(2, "lr")
 	deferred.MaxRunning = 1
 	l.apply(tree.SubmitJob{Job: deferred}, tree.SetHold{Consumer: submittedClaim(1), Lease: 30, For: 600e6})
-	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: box.UUID(), Every: 10, SilentSince: l.Now()}}})
+	l.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: box.UUID(), Every: 10, SilentSince: l.Now()}}})
 	l.expire(submittedClaim(1))
 	l.wantJobs("ann", "active=true", "1 running out of touch")
 	if got := l.list("ann", "job=00000002").Jobs[0].Reason; !strings.Contains(got, "00000001 on box_NUMA0") {

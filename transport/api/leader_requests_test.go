@@ -32,9 +32,9 @@ func (n *leaderRecorder) Beat(_ context.Context, b cluster.Beat) error {
 	return nil
 }
 
-func (n *leaderRecorder) ChooseInTurn(ctx context.Context, q cluster.Question, turn cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+func (n *leaderRecorder) ChooseOrWait(ctx context.Context, q cluster.SchedulingRequest, turn cluster.WaitOptions) (fsm.Result, *cluster.Waiting, error) {
 	n.requests = append(n.requests, turn)
-	return n.Node.ChooseInTurn(ctx, q, turn)
+	return n.Node.ChooseOrWait(ctx, q, turn)
 }
 
 // want compares the requests since its last call.
@@ -105,7 +105,7 @@ func TestCallerTakesNoTurnOfOthers(t *testing.T) {
 	leader := &leaderRecorder{Node: l.node}
 	l.s.Node = leader
 	l.want(200, "ann", "POST /v1/claims", findCPU)
-	leader.want(t, "a claim by ann that does not wait", cluster.Turn{})
+	leader.want(t, "a claim by ann that does not wait", cluster.WaitOptions{})
 	within := fmt.Sprintf(`"ticket": "new", "within": [%q, %q, %q, %q], "lease_seconds"`, claimID(1), claimID(3), claimID(9), claimID(2))
 	for token, want := range map[string][]tree.UUID{
 		"ann":  {claimUUID(1), claimUUID(2)},
@@ -113,6 +113,6 @@ func TestCallerTakesNoTurnOfOthers(t *testing.T) {
 		"olga": {claimUUID(1), claimUUID(3), claimUUID(2)},
 	} {
 		l.want(200, token, "POST /v1/claims", strings.Replace(findCPU, `"for_seconds"`, within, 1))
-		leader.want(t, "a nested claim by "+token, cluster.Turn{Within: want})
+		leader.want(t, "a nested claim by "+token, cluster.WaitOptions{Within: want})
 	}
 }

@@ -109,8 +109,8 @@ func (n blockedQueueNode) Live(_ context.Context, req cluster.LiveRequest) (resp
 	return resp, nil
 }
 
-// ChooseInTurn takes the ticket for the ID of a waiting claim.
-func (n blockedQueueNode) ChooseInTurn(_ context.Context, _ cluster.Question, turn cluster.Turn) (fsm.Result, *cluster.Waiting, error) {
+// ChooseOrWait takes the ticket for the ID of a waiting claim.
+func (n blockedQueueNode) ChooseOrWait(_ context.Context, _ cluster.SchedulingRequest, turn cluster.WaitOptions) (fsm.Result, *cluster.Waiting, error) {
 	item := n.queue[slices.IndexFunc(n.queue, func(item cluster.QueueItem) bool { return item.ID == turn.Ticket })]
 	return fsm.Result{}, &cluster.Waiting{Cause: "room", Outlook: item.Outlook}, nil
 }

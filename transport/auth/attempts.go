@@ -65,8 +65,8 @@ func NewAttempts(perSecond float64, burst int) *Attempts {
 	return &Attempts{limit: rate.Limit(perSecond), burst: max(burst, 1), remotes: remotes, digest: NewDigester(), logLimit: rate.NewLimiter(1, 20), now: time.Now}
 }
 
-// Apart returns a new Attempts with the same limits and separate counters.
-func (a *Attempts) Apart() *Attempts {
+// NewSeparate returns a new Attempts with the same limits and separate counters.
+func (a *Attempts) NewSeparate() *Attempts {
 	if a == nil {
 		return nil
 	}

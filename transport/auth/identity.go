@@ -91,8 +91,8 @@ func (i Identity) HasAttribute(name, value string) bool {
 	})
 }
 
-// By returns a copy of the identity with the attributes of the service that forwarded its request.
-func (i Identity) By(service Identity) Identity {
+// ForwardedBy returns a copy of the identity with the attributes of the service that forwarded its request.
+func (i Identity) ForwardedBy(service Identity) Identity {
 	i = i.With(ServiceUser, service.User).With(ServiceUserDomain, service.Attribute(UserDomain)).
 		With(ServiceProject, service.Project).With(ServiceProjectDomain, service.Attribute(ProjectDomain))
 	for _, role := range service.Roles {

@@ -29,8 +29,8 @@ func TestOnlyAnAgentIsRestrictedToAHost(t *testing.T) {
 func TestServiceAttributesStayWithTheirRequest(t *testing.T) {
 	cached := Identity{User: "ann", Attributes: slices.Grow([]string{"user_domain_id=users"}, 16)}
 	nova := Identity{User: "nova", Project: "compute", Roles: []string{"reader", "service"}}
-	got := cached.By(nova.With(UserDomain, "services").With(ProjectDomain, "projects"))
-	cached.By(Identity{User: "other", Roles: []string{"admin"}})
+	got := cached.ForwardedBy(nova.With(UserDomain, "services").With(ProjectDomain, "projects"))
+	cached.ForwardedBy(Identity{User: "other", Roles: []string{"admin"}})
 	want := []string{
 		"user_domain_id=users", "service_user_id=nova", "service_user_domain_id=services", "service_project_id=compute",
 		"service_project_domain_id=projects", "service_roles=reader", "service_roles=service",

@@ -57,7 +57,7 @@ func TestSilentHosts(t *testing.T) {
 		{&wire.SilentHosts{Count: 1, Of: 1, Since: since}, []string{"1 of 1 host silent since", "get no new claims", "keep their existing ones"}},
 	} {
 		var f Findings
-		Lately("n1", wire.Cluster{SilentHosts: c.status}, &f)
+		RecentEvents("n1", wire.Cluster{SilentHosts: c.status}, &f)
 		if c.status == nil && len(f) == 0 {
 			continue
 		}

@@ -53,7 +53,7 @@ func Of(c wire.Cluster, now time.Time) Findings {
 	if own != "" {
 		TroubleOf(wire.Member{ID: c.NodeID, Trouble: own, TroubleCode: c.TroubleCode, Invited: c.Invited}, &f)
 	}
-	Lately(c.NodeID, c, &f)
+	RecentEvents(c.NodeID, c, &f)
 	Backups(c.NodeID, c.Backups, &f)
 	Files(c, &f)
 	PeerPort(c, &f)
@@ -207,9 +207,9 @@ func Demotion(m wire.Member) string {
 	return "it was replaced" + by + ", and will be removed in about " + left + " unless it returns"
 }
 
-// Lately checks a node's events of the last day, its quarantined data, and what
+// RecentEvents checks a node's events of the last day, its quarantined data, and what
 // only that node knows: silent hosts, low memory and foreign clusters.
-func Lately(node string, c wire.Cluster, f *Findings) {
+func RecentEvents(node string, c wire.Cluster, f *Findings) {
 	checkHosts(c.SilentHosts, f)
 	checkMemory(node, c, f)
 	for _, o := range c.OtherClusters {
@@ -256,10 +256,10 @@ func Lately(node string, c wire.Cluster, f *Findings) {
 	}
 }
 
-// Aside returns the finding and the fix for a node's quarantined directories, given
+// Quarantine returns the finding and the fix for a node's quarantined directories, given
 // the causes that it recorded. It does not blame the disk for a rollback to an old
 // copy.
-func Aside(directories, causes []string) (found, fix string) {
+func Quarantine(directories, causes []string) (found, fix string) {
 	codes := make([]fault.Code, len(causes))
 	for i, cause := range causes {
 		codes[i] = fault.Parse("", cause)

@@ -25,7 +25,7 @@ func TestLag(t *testing.T) {
 }
 
 // Each recent event is reported either as fine or with advice.
-func TestLately(t *testing.T) {
+func TestRecentEvents(t *testing.T) {
 	at := time.Date(2026, 5, 1, 3, 0, 0, 0, time.UTC)
 	quiet := []wire.Happening{{Kind: "start", What: "started", Count: 1, Last: at}, {Kind: "election", What: "a leader was elected", Count: 2, Last: at}}
 	for _, c := range []struct {
@@ -46,7 +46,7 @@ func TestLately(t *testing.T) {
 		{"two clusters", wire.Cluster{ClusterID: "a", OtherClusters: []wire.OtherCluster{{ClusterID: "b", Peer: "10.0.0.1:8779"}}}, map[string]string{"clusters": wire.FindingFail}},
 	} {
 		var f Findings
-		Lately("n1", c.status, &f)
+		RecentEvents("n1", c.status, &f)
 		worst := map[string]string{}
 		for _, one := range f {
 			if worst[one.Check] == "" || one.Verdict != wire.FindingOK {

@@ -73,7 +73,7 @@ func TestUnreadyMemberReportsItsLag(t *testing.T) {
 
 func TestLowMemory(t *testing.T) {
 	var f Findings
-	Lately("n1", wire.Cluster{LowMemory: &wire.LowMemory{LiveBytes: 75 << 20, LimitBytes: 100 << 20}}, &f)
+	RecentEvents("n1", wire.Cluster{LowMemory: &wire.LowMemory{LiveBytes: 75 << 20, LimitBytes: 100 << 20}}, &f)
 	if len(f) != 1 || f[0].Verdict != wire.FindingWarn || !strings.Contains(f[0].Found, "75 of 100 MiB") {
 		t.Errorf("got %+v, want one warning about 75 of 100 MiB", f)
 	}

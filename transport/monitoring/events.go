@@ -134,9 +134,9 @@ func (m *Metrics) Observe(e cluster.Event) {
 		v.scrubs.WithLabelValues(outcome).Inc()
 		v.scrubDuration.Set(took)
 		v.scrubAt.Set(unixSeconds(v.now()))
-	case cluster.EventDamage:
+	case cluster.EventCorruption:
 		v.corruptions.Inc()
-	case cluster.EventAside:
+	case cluster.EventQuarantine:
 		v.quarantines.Inc()
 	case cluster.EventDivergence:
 		v.divergences.Inc()

@@ -130,7 +130,7 @@ func encoderPairs(t testing.TB) []encoderPair {
 			t.Fatal(err)
 		}
 		var found candidates.Candidate
-		for search.Into(&found) {
+		for search.NextInto(&found) {
 			add(&found)
 		}
 	}

@@ -18,8 +18,8 @@ type Node interface {
 	RequestID() (tree.UUID, error)
 	// Read returns a view at the given consistency level.
 	Read(ctx context.Context, level cluster.Level, index uint64) (*fsm.View, error)
-	// NoteRequest adds a request that is not in the log to the node's audit trail.
-	NoteRequest(o cluster.Origin, what, outcome string)
+	// AuditRequest adds a request that is not in the log to the node's audit trail.
+	AuditRequest(o cluster.Origin, what, outcome string)
 	// ClusterID returns the ID of the node's cluster, or "" if it has none yet.
 	ClusterID() string
 	// Ready returns nil once the node knows a leader and has caught up.

@@ -8,10 +8,10 @@ import (
 	"github.com/treenode/treenode/transport/wire"
 )
 
-// Question parses the query string of an allocation candidates request, at the
+// ParseCandidatesQuery parses the query string of an allocation candidates request, at the
 // newest microversion. If text has more than the query, such as a line of Nova's
 // log, it parses from the path's question mark up to the next space or quote.
-func Question(text string) (wire.Question, *wire.Error) {
+func ParseCandidatesQuery(text string) (wire.Question, *wire.Error) {
 	const path = "allocation_candidates?"
 	if i := strings.Index(text, path); i >= 0 {
 		text = text[i+len(path):]

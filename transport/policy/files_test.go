@@ -124,7 +124,7 @@ func TestReload(t *testing.T) {
 		writeFiles(t, dir, step.files)
 		errorCount := 0
 		poll := func() {
-			if _, err := p.Look(false); err != nil {
+			if _, err := p.Poll(false); err != nil {
 				errorCount++
 			}
 		}
@@ -136,7 +136,7 @@ func TestReload(t *testing.T) {
 		if got := allowedRoles(p); first != step.first || got != step.want {
 			t.Errorf("step %d: %s may, then %s; want %s, then %s", i, first, got, step.first, step.want)
 		}
-		if trouble := p.Trouble(); (trouble == "") != (step.trouble == "") || !strings.Contains(trouble, step.trouble) {
+		if trouble := p.ReloadFailure(); (trouble == "") != (step.trouble == "") || !strings.Contains(trouble, step.trouble) {
 			t.Errorf("step %d: trouble %q, want something with %q", i, trouble, step.trouble)
 		}
 		if errorCount > 1 || (errorCount == 1) != (step.trouble != "") {
@@ -144,7 +144,7 @@ func TestReload(t *testing.T) {
 		}
 	}
 	writeFiles(t, dir, map[string]string{"policy.yaml": ruleForRole("a")})
-	if reloaded, err := p.Look(true); !reloaded || err != nil || allowedRoles(p) != "a" {
+	if reloaded, err := p.Poll(true); !reloaded || err != nil || allowedRoles(p) != "a" {
 		t.Errorf("looking now: taken %v, error %v, %s may", reloaded, err, allowedRoles(p))
 	}
 }
@@ -181,7 +181,7 @@ func TestFileAndDirectoryAreEachReloaded(t *testing.T) {
 			writeFiles(t, dir, map[string]string{"rules.yaml": content})
 			valid := content == ruleForRole("b")
 			for range 2 { // a forced poll repeats its outcome
-				if reloaded, err := p.Look(true); reloaded != valid || (err == nil) != valid || allowedRoles(p) != "b" {
+				if reloaded, err := p.Poll(true); reloaded != valid || (err == nil) != valid || allowedRoles(p) != "b" {
 					t.Errorf("%+v with %q: got reloaded = %t, the error %v and the roles %q, want %t and b", files, content, reloaded, err, allowedRoles(p), valid)
 				}
 			}
@@ -211,7 +211,7 @@ func TestEmptiedFileKeepsItsRules(t *testing.T) {
 			if err := os.WriteFile(path, []byte(step.content), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := p.Look(true); (err != nil) != step.fails || strings.Contains(p.Trouble(), path) != step.fails {
+			if _, err := p.Poll(true); (err != nil) != step.fails || strings.Contains(p.ReloadFailure(), path) != step.fails {
 				t.Errorf("%s with %q: got the error %v, want one that names the file: %t", name, step.content, err, step.fails)
 			}
 			if got := allowedRoles(p); got != step.want {

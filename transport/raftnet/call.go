@@ -37,15 +37,15 @@ func (n *Net) Call(ctx context.Context, addr string, verb peer.Verb, body []byte
 	}
 	pp := n.pool.acquire(addr)
 	defer n.pool.release(pp)
-	if !verb.Alone() {
+	if !verb.IsPriority() {
 		if err := n.acquireSlot(ctx, pp.callSlots); err != nil {
 			return nil, n.unsentError(addr, err)
 		}
 		defer pp.callSlots.release()
 	}
-	identity := peer.AnswererOf(ctx)
+	identity := peer.ResponderOf(ctx)
 	if identity == nil || n.config.PeerName == nil {
-		identity = &peer.Answerer{}
+		identity = &peer.Responder{}
 	}
 	c, err := n.connect(ctx, pp, identity.Want)
 	if err != nil {

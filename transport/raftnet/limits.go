@@ -75,7 +75,7 @@ func DefaultLimits() Limits {
 }
 
 // maxPriorityCalls limits the concurrently served calls of the verbs that a peer
-// sends few of (peer.Verb.Alone). They do not count against Limits.CallsMax. The
+// sends few of (peer.Verb.IsPriority). They do not count against Limits.CallsMax. The
 // limit applies separately to reads, so that they never take a renewal's slot.
 const maxPriorityCalls = 64
 

@@ -153,7 +153,7 @@ func (n *Net) slotsFor(v peer.Verb) semaphore {
 	if v == peer.VerbReadIndex {
 		return n.readCalls
 	}
-	if v.Alone() {
+	if v.IsPriority() {
 		return n.priorityCalls
 	}
 	return n.calls

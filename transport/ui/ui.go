@@ -76,10 +76,10 @@ func contentHash(page fs.FS) string {
 // names are in net/http's canonical form.
 var apiHeaders = [...]string{"Openstack-Api-Version", "X-Auth-Token", "X-Service-Token"}
 
-// Wanted reports whether r is a browser's request for the root path. Other clients
+// IsBrowserRequest reports whether r is a browser's request for the root path. Other clients
 // get Placement's response there: those that accept JSON or only */*, and those
 // that send a microversion or a token, regardless of what they accept.
-func Wanted(r *http.Request) bool {
+func IsBrowserRequest(r *http.Request) bool {
 	if r.URL.Path != "/" || r.Method != http.MethodGet {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 
 // Details adds information to a shortfall: who holds the resource, or why it is out
 // of service.
-type Details func(out *wire.Lack, l *candidates.Lack, c *candidates.Condition)
+type Details func(out *wire.Lack, l *candidates.Shortfall, c *candidates.Condition)
 
 // Explain reports what prevents r from being satisfied in s. It leaves the log
 // index unset, since it does not know it. add may be nil.
@@ -39,10 +39,10 @@ func Explain(s *tree.State, r *candidates.Request, add Details) (*wire.Explanati
 	}
 	for _, m := range explanation.Nearest {
 		miss := wire.Miss{Provider: m.Top.UUID().String(), Name: m.Top.Name(), Verdict: m.Verdict.String()}
-		for i := range m.Lacks {
-			l := &m.Lacks[i]
+		for i := range m.Shortfalls {
+			l := &m.Shortfalls[i]
 			lack := wire.Lack{
-				Provider: l.Provider.UUID().String(), Name: l.Provider.Name(), Condition: int64(l.Condition), Free: l.Free, Missing: l.Missing, Most: l.Most,
+				Provider: l.Provider.UUID().String(), Name: l.Provider.Name(), Condition: int64(l.Condition), Free: l.Free, Missing: l.Missing, Most: l.Max,
 			}
 			if l.Sibling.Exists() {
 				lack.Sibling = l.Sibling.Name()

@@ -32,8 +32,8 @@ type digestResponse struct {
 
 var errNoMark = errors.New("this node has no state digest for that index")
 
-// Answer handles peer.VerbDigest.
-func (k *Checker) Answer(ctx context.Context, body []byte) ([]byte, error) {
+// HandleDigest handles peer.VerbDigest.
+func (k *Checker) HandleDigest(ctx context.Context, body []byte) ([]byte, error) {
 	var req digestRequest
 	if err := json.Unmarshal(body, &req); err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}

@@ -35,11 +35,11 @@ const (
 	Checkpoint
 	// Scrub: this node read all its data on disk. Err is the corruption found.
 	Scrub
-	// Damage: disk corruption stopped the node. Err describes it.
-	Damage
-	// Aside: a corrupt data directory was quarantined so that the node can be
+	// Corruption: disk corruption stopped the node. Err describes it.
+	Corruption
+	// Quarantine: a corrupt data directory was quarantined so that the node can be
 	// rebuilt.
-	Aside
+	Quarantine
 	// Divergence: this node halted because its state differs from the others'.
 	Divergence
 	// Failure: the node failed and will be reopened. Err is the cause.

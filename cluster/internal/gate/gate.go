@@ -36,9 +36,9 @@ type Replica interface {
 
 // Members is the part of package roster that a Gate uses.
 type Members interface {
-	// AllRead queries every other member and returns nil if all of them support level. The error matches
+	// CheckAllSupport queries every other member and returns nil if all of them support level. The error matches
 	// errors.ErrUnsupported if a member has responded that it does not.
-	AllRead(ctx context.Context, level int) error
+	CheckAllSupport(ctx context.Context, level int) error
 	// Stamp returns the cluster time for a new entry.
 	Stamp() (tree.Time, error)
 }
@@ -111,11 +111,11 @@ func (g *Gate) Reach(level int) {
 
 // RaiseToOldest raises the log to fsm.LevelOldest. The caller must have won the election and replayed its
 // log, but not yet announced its leadership. Only a member that responds with a lower level prevents this,
-// with the error of AllRead. A silent one must not, or a cluster that has lost a member would never serve again.
+// with the error of CheckAllSupport. A silent one must not, or a cluster that has lost a member would never serve again.
 func (g *Gate) RaiseToOldest(ctx context.Context) error {
 	g.Lock()
 	defer g.Unlock()
-	if err := g.AllRead(ctx, fsm.LevelOldest); errors.Is(err, errors.ErrUnsupported) {
+	if err := g.CheckAllSupport(ctx, fsm.LevelOldest); errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	if err := ctx.Err(); err != nil { // the members had no chance to respond
@@ -125,9 +125,9 @@ func (g *Gate) RaiseToOldest(ctx context.Context) error {
 	return err
 }
 
-// KeepNewest raises the log to this version's level as soon as every member supports it, so that the
+// RaiseToNewest raises the log to this version's level as soon as every member supports it, so that the
 // state machine uses its newest rules. It retries until it succeeds or ctx ends.
-func (g *Gate) KeepNewest(ctx context.Context) {
+func (g *Gate) RaiseToNewest(ctx context.Context) {
 	lastLogged := ""
 	for backoff := Pause; g.Level() < g.Newest; backoff = min(2*backoff, PauseMax) {
 		attempt, cancel := context.WithTimeout(ctx, raiseTimeout)
@@ -146,10 +146,10 @@ func (g *Gate) KeepNewest(ctx context.Context) {
 	}
 }
 
-// CommandRead returns nil if every member can decode cmd. A leader calls it before proposing cmd. If cmd is
+// EnsureReadable returns nil if every member can decode cmd. A leader calls it before proposing cmd. If cmd is
 // the first command of its level, a level entry is written first, so that the log's level can be determined
 // without decoding batches.
-func (g *Gate) CommandRead(ctx context.Context, cmd fsm.Command) error {
+func (g *Gate) EnsureReadable(ctx context.Context, cmd fsm.Command) error {
 	level := cmd.Level()
 	if level <= max(fsm.LevelOldest, g.Level()) {
 		return nil
@@ -176,7 +176,7 @@ func (g *Gate) raise(ctx context.Context, level int) error {
 	case g.Newest < level:
 		return errs.New(errs.NotReady, nil, "this change needs log format level %d, but this node is configured to use an older level; raise or remove its --entry-level", level)
 	}
-	if err := g.AllRead(ctx, level); err != nil {
+	if err := g.CheckAllSupport(ctx, level); err != nil {
 		return err
 	}
 	_, err := g.WriteLocked(levelEntry(level))

@@ -36,7 +36,7 @@ func (c *fakeCluster) record(what string) {
 func (*fakeCluster) Leads() *replica.Term      { return &replica.Term{Number: 1} }
 func (*fakeCluster) Stamp() (tree.Time, error) { return 1, nil }
 
-func (c *fakeCluster) AllRead(context.Context, int) (err error) {
+func (c *fakeCluster) CheckAllSupport(context.Context, int) (err error) {
 	c.onAllRead()
 	if len(c.results) > 0 {
 		err, c.results = c.results[0], c.results[1:]

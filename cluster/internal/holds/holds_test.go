@@ -269,7 +269,7 @@ func TestRenewalErrors(t *testing.T) {
 		if _, err := a.Renew(t.Context(), make([]Lease, maxBatchSize+1)); errs.CodeIn(err) != errs.Busy {
 			t.Errorf("too many: %v", err)
 		}
-		if _, err := a.Answer(t.Context(), make([]byte, 21)); err == nil {
+		if _, err := a.HandleRenew(t.Context(), make([]byte, 21)); err == nil {
 			t.Error("half a UUID is read")
 		}
 	})

@@ -8,7 +8,7 @@ import (
 )
 
 // Host agents send heartbeats the way holders send renewals: they are not written to the log. The
-// leader writes an entry (tree.Pulse) only when an agent appears or stops, goes silent, or recovers.
+// leader writes an entry (tree.Heartbeat) only when an agent appears or stops, goes silent, or recovers.
 
 const (
 	// A host is silent after maxMissedHeartbeats intervals plus heartbeatSlack without a heartbeat.
@@ -71,14 +71,14 @@ func (t *term) isSilent(h *hostState, now time.Duration) bool {
 
 // hostChanges returns the updates that bring s in line with the heartbeats received, and a summary of
 // the silent hosts. at is the cluster time.
-func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence) {
+func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.HeartbeatOf, Silence) {
 	now := t.clock.elapsed
-	var updates, newlySilent []tree.PulseOf
-	summary := Silence{Of: s.NumPulses()}
+	var updates, newlySilent []tree.HeartbeatOf
+	summary := Silence{Of: s.NumHeartbeats()}
 	// Heartbeats are staggered, so hosts cut off by a network fault go silent one by one. By the time
 	// the first is silent, all have passed half the timeout, so count those.
 	overdue := 0
-	for p, stored := range s.Pulses() {
+	for p, stored := range s.Heartbeats() {
 		h := t.hosts[p.UUID()]
 		if h == nil { // a new leader grants the full timeout
 			h = &hostState{intervalSeconds: stored.Every, lastHeartbeat: now}
@@ -87,14 +87,14 @@ func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence
 		if stored.SilentSince == 0 && h.intervalSeconds != 0 && now > h.lastHeartbeat+maxMissedHeartbeats*time.Duration(h.intervalSeconds)*time.Second/2 {
 			overdue++
 		}
-		next := tree.Pulse{Every: h.intervalSeconds, SilentSince: stored.SilentSince}
+		next := tree.Heartbeat{Every: h.intervalSeconds, SilentSince: stored.SilentSince}
 		switch {
 		case h.intervalSeconds == 0: // the agent has stopped
-			next = tree.Pulse{}
+			next = tree.Heartbeat{}
 		case t.isSilent(h, now):
 			if stored.SilentSince == 0 && t.responsive {
 				next.SilentSince = at - tree.Time((now - h.lastHeartbeat).Microseconds())
-				newlySilent = append(newlySilent, tree.PulseOf{Provider: p.UUID(), Pulse: next})
+				newlySilent = append(newlySilent, tree.HeartbeatOf{Provider: p.UUID(), Heartbeat: next})
 			}
 			if stored.SilentSince != 0 {
 				summary.add(stored.SilentSince)
@@ -104,13 +104,13 @@ func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence
 			next.SilentSince = 0
 		}
 		if next != stored {
-			updates = append(updates, tree.PulseOf{Provider: p.UUID(), Pulse: next})
+			updates = append(updates, tree.HeartbeatOf{Provider: p.UUID(), Heartbeat: next})
 		}
 	}
-	if overdue < networkFaultMinHosts || overdue*networkFaultOneIn <= s.NumPulses() {
+	if overdue < networkFaultMinHosts || overdue*networkFaultOneIn <= s.NumHeartbeats() {
 		updates = append(updates, newlySilent...)
 	} else if len(newlySilent) > 0 {
-		summary = Silence{Of: s.NumPulses(), InService: true}
+		summary = Silence{Of: s.NumHeartbeats(), InService: true}
 		for _, p := range newlySilent {
 			summary.add(p.SilentSince)
 		}
@@ -121,11 +121,11 @@ func (t *term) hostChanges(s *tree.State, at tree.Time) ([]tree.PulseOf, Silence
 			delete(t.hosts, provider)
 			continue
 		}
-		if _, stored := p.Pulse(); !stored {
+		if _, stored := p.Heartbeat(); !stored {
 			if h.intervalSeconds == 0 {
 				delete(t.hosts, provider)
 			} else {
-				updates = append(updates, tree.PulseOf{Provider: provider, Every: h.intervalSeconds})
+				updates = append(updates, tree.HeartbeatOf{Provider: provider, Every: h.intervalSeconds})
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func (k *Keeper) writeHostChanges(t *term, at tree.Time) {
 	if len(changes) == 0 {
 		return
 	}
-	if err := k.Write(tree.SetPulses{Pulses: changes}); err != nil {
+	if err := k.Write(tree.SetHeartbeats{Heartbeats: changes}); err != nil {
 		if errs.CodeIn(err) != errs.NotReady {
 			k.Log.Debug("cannot write host status changes; will retry", "error", err)
 		}

@@ -20,7 +20,7 @@ func (w *testCluster) wantSilent(what string, provider tree.UUID, want bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p, _ := w.view.Tree.Find(tree.ByUUID(provider))
-	if w.view.Tree.Service().Out(p) != want {
+	if w.view.Tree.Service().IsOut(p) != want {
 		w.t.Errorf("%s: silent %t, want %t", what, !want, want)
 	}
 }
@@ -137,7 +137,7 @@ func TestNetworkFaultThreshold(t *testing.T) {
 				want = 0
 			}
 			n := 0
-			for _, pulse := range w.view.Tree.Pulses() {
+			for _, pulse := range w.view.Tree.Heartbeats() {
 				if pulse.SilentSince != 0 {
 					n++
 				}
@@ -156,7 +156,7 @@ func TestRemovedHostHoldsUpNoOther(t *testing.T) {
 	host := w.addHost(1)
 	term.recordHeartbeats([]Beat{{id(2), 10}, {host, 10}})
 	got, _ := term.hostChanges(w.view.Tree, w.now())
-	if want := (tree.PulseOf{Provider: host, Every: 10}); len(got) != 1 || got[0] != want {
+	if want := (tree.HeartbeatOf{Provider: host, Every: 10}); len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want only %+v", got, want)
 	}
 }
@@ -164,7 +164,7 @@ func TestRemovedHostHoldsUpNoOther(t *testing.T) {
 // A leader that has stalled has yet to process the heartbeats that arrived meanwhile.
 func TestStalledLeaderTakesNoHostOutOfService(t *testing.T) {
 	w, term := newTestCluster(t), newTerm(t.Context())
-	w.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: w.addHost(1), Every: 10}}})
+	w.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: w.addHost(1), Every: 10}}})
 	term.hostChanges(w.view.Tree, w.now())
 	term.clock.elapsed += time.Minute
 	for want, responsive := range []bool{false, true} {

@@ -107,9 +107,9 @@ func (k *Keeper) Silence() Silence {
 	return Silence{}
 }
 
-// Keep releases expired claims and monitors hosts until ctx ends, which must happen when the node loses
+// Run releases expired claims and monitors hosts until ctx ends, which must happen when the node loses
 // leadership. The first entry of the term must already be applied.
-func (k *Keeper) Keep(ctx context.Context) {
+func (k *Keeper) Run(ctx context.Context) {
 	t := newTerm(ctx)
 	if !k.lock(ctx) {
 		return

@@ -29,9 +29,9 @@ func TestNetworkFaultWithStaggeredHeartbeats(t *testing.T) {
 					term.recordHeartbeats([]Beat{{id(n + 1), 60}})
 				}
 			}
-			var changes []tree.PulseOf
+			var changes []tree.HeartbeatOf
 			if changes, summary = term.hostChanges(s, tree.Time(time.Hour.Microseconds())); len(changes) > 0 {
-				apply(tree.SetPulses{Pulses: changes})
+				apply(tree.SetHeartbeats{Heartbeats: changes})
 			}
 		}
 		if summary.Hosts != c.dead || summary.Of != c.hosts {
@@ -41,8 +41,8 @@ func TestNetworkFaultWithStaggeredHeartbeats(t *testing.T) {
 			t.Errorf("got the summary %+v, want InService %t and a time", summary, want)
 		}
 		silent := 0
-		for p := range s.Pulses() {
-			if s.Service().Out(p) {
+		for p := range s.Heartbeats() {
+			if s.Service().IsOut(p) {
 				silent++
 			}
 		}

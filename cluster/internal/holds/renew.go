@@ -93,8 +93,8 @@ func (k *Keeper) sendToLeader(ctx context.Context, s keepalives) (batchResult, e
 	return batchResult{gone, binary.BigEndian.Uint64(resp)}, err
 }
 
-// Answer handles a peer.VerbRenew call from another node.
-func (k *Keeper) Answer(ctx context.Context, body []byte) ([]byte, error) {
+// HandleRenew handles a peer.VerbRenew call from another node.
+func (k *Keeper) HandleRenew(ctx context.Context, body []byte) ([]byte, error) {
 	s, err := decodeKeepalives(body)
 	if err != nil {
 		return nil, &peer.Error{Code: peer.CodeBadRequest, Message: err.Error()}

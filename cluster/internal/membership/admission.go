@@ -10,10 +10,10 @@ import (
 // Admits rejects a call from an authenticated node that is not a member. Only the
 // leader enforces this: its configuration is always current, so a removed node
 // loses access immediately. Calls that precede membership have their own rules, and
-// a removed node may still call peer.VerbSeat to learn of its removal.
+// a removed node may still call peer.VerbClearance to learn of its removal.
 func (m *Membership) Admits(ctx context.Context, verb peer.Verb) *peer.Error {
 	caller, ok := peer.Name(ctx)
-	if !ok || verb.BeforeMembership() || verb == peer.VerbSeat {
+	if !ok || verb.BeforeMembership() || verb == peer.VerbClearance {
 		return nil
 	}
 	if _, leads, _ := m.Replica.Leader(); !leads || m.Replica.HasMember(caller) {
@@ -41,7 +41,7 @@ func (m *Membership) authorizePledge(ctx context.Context, p pledgeRequest) *peer
 	if !ok {
 		return nil
 	}
-	if rejected := roster.SpeaksFor(ctx, p.Node); rejected != nil {
+	if rejected := roster.CheckCallerIs(ctx, p.Node); rejected != nil {
 		return rejected
 	}
 	if caller >= m.NodeID {

@@ -169,7 +169,7 @@ func (m *Membership) requestJoin(ctx context.Context, p peer.Hello) string {
 	if known, err := datadir.ReadPeers(m.DataDir); err == nil && known.ClusterID == p.ClusterID && !m.idTaken {
 		request.Rebuilt = known.RaftID != m.Self && peer.NodeOf(known.RaftID) == m.NodeID
 	}
-	err := m.Roster.Ask(ctx, p.Peer, peer.VerbJoin, request)
+	err := m.Roster.Send(ctx, p.Peer, peer.VerbJoin, request)
 	m.tokenRejected.Store(errs.CodeIn(err) == errs.Forbidden)
 	if err != nil {
 		m.idTaken = m.idTaken || errs.CodeIn(err) == errs.MemberExists
@@ -203,7 +203,7 @@ func (m *Membership) setCluster(clusterID, pledgedTo string) error {
 		return nil
 	})
 	if err != nil {
-		return errs.OfDirectory(err)
+		return errs.WrapDirectoryError(err)
 	}
 	if changed {
 		m.Network.SetClusterID(clusterID)
@@ -281,7 +281,7 @@ func (m *Membership) bootstrap(ctx context.Context, group []peer.Hello) error {
 	servers := make([]raft.Server, len(group))
 	for i, p := range group {
 		if p.RaftID != m.Self {
-			if err := m.Roster.Ask(ctx, p.Peer, peer.VerbPledge, pledgeRequest{clusterID, self, m.NodeID}); err != nil {
+			if err := m.Roster.Send(ctx, p.Peer, peer.VerbPledge, pledgeRequest{clusterID, self, m.NodeID}); err != nil {
 				return fmt.Errorf("node %s did not agree to join the new cluster: %w", p.NodeID, err)
 			}
 		}
@@ -317,7 +317,7 @@ func (m *Membership) Announce() {
 // directory cannot take over a member's address. It returns false if the node stops.
 func (m *Membership) awaitClearance() bool {
 	select {
-	case <-m.Roster.Seated():
+	case <-m.Roster.Cleared():
 		return true
 	case <-m.Replica.Stopped():
 		return false
@@ -353,7 +353,7 @@ func (m *Membership) announceOnce() error {
 		if _, err = m.Roster.Greet(context.Background(), string(s.Address)); err != nil {
 			continue
 		}
-		err = withTimeout(func(ctx context.Context) error { return m.Roster.Ask(ctx, string(s.Address), peer.VerbJoin, self) })
+		err = withTimeout(func(ctx context.Context) error { return m.Roster.Send(ctx, string(s.Address), peer.VerbJoin, self) })
 		if err == nil {
 			return nil
 		}

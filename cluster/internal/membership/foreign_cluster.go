@@ -69,21 +69,21 @@ type foreignClusters struct {
 	// blockedReason is what prevents this cluster from dissolving, or nil.
 	blockedReason atomic.Pointer[string]
 
-	// Used only by the WatchElsewhere goroutine:
+	// Used only by the WatchOtherClusters goroutine:
 	started   time.Time
 	firstSeen map[string]time.Time // when each cluster that could also dissolve was first seen
 	logged    []OtherCluster       // the clusters last written to the log output
 }
 
-// WatchElsewhere checks the join addresses for other clusters until the node stops.
-func (m *Membership) WatchElsewhere() {
+// WatchOtherClusters checks the join addresses for other clusters until the node stops.
+func (m *Membership) WatchOtherClusters() {
 	m.foreign.started, m.foreign.firstSeen = time.Now(), map[string]time.Time{}
 	for {
-		interval := roster.LookInterval
-		if m.Settled() && signal.Closed(m.Roster.Seated()) {
+		interval := roster.SearchInterval
+		if m.Settled() && signal.Closed(m.Roster.Cleared()) {
 			members, allResponded := m.findForeignMembers()
 			var blocked error
-			if m.StaysFor() == "" {
+			if m.ReasonToStay() == "" {
 				blocked = m.maybeDissolve(members, allResponded)
 			} else if servers, err := m.Replica.Configured(); err == nil && (len(servers) > 1 || !m.Replica.View().Tree.Empty()) {
 				interval = foreignCheckInterval // this cluster will never dissolve
@@ -106,7 +106,7 @@ func (m *Membership) WatchElsewhere() {
 // clusters, and whether every address responded.
 func (m *Membership) findForeignMembers() (members []peer.Hello, allResponded bool) {
 	responses, problems := m.Roster.GreetAll(m.Join)
-	reason := m.StaysFor()
+	reason := m.ReasonToStay()
 	var found []OtherCluster
 	for _, h := range responses {
 		if !h.Member || h.ClusterID == m.Owner.ClusterID() {
@@ -174,9 +174,9 @@ func Describe(all []OtherCluster) string {
 	return strings.Join(parts, ", ")
 }
 
-// StaysFor returns the reason why this cluster will not dissolve in order to join
+// ReasonToStay returns the reason why this cluster will not dissolve in order to join
 // another, or "" if it is willing to.
-func (m *Membership) StaysFor() string {
+func (m *Membership) ReasonToStay() string {
 	servers, err := m.Replica.Configured()
 	v := m.Replica.View()
 	switch {
@@ -241,7 +241,7 @@ func (m *Membership) dissolve(to peer.Hello) error {
 	m.Gate.Lock() // block joins meanwhile
 	defer m.Gate.Unlock()
 	l := m.Replica.Leads()
-	if l == nil || m.StaysFor() != "" {
+	if l == nil || m.ReasonToStay() != "" {
 		return nil
 	}
 	m.foreign.leaving.Store(l)
@@ -278,9 +278,9 @@ func (m *Membership) checkJoinable(to peer.Hello) error {
 	return nil
 }
 
-// HeldBack returns what prevents this cluster from dissolving although it is
+// DissolveBlocker returns what prevents this cluster from dissolving although it is
 // willing to, or "" if nothing does.
-func (m *Membership) HeldBack() string {
+func (m *Membership) DissolveBlocker() string {
 	if reason := m.foreign.blockedReason.Load(); reason != nil {
 		return *reason
 	}

@@ -41,7 +41,7 @@ func (m *Membership) forwardToLeader(ctx context.Context, verb peer.Verb, reques
 	case self:
 		return false, nil
 	}
-	err := m.Roster.Ask(ctx, leader, verb, request)
+	err := m.Roster.Send(ctx, leader, verb, request)
 	var e *errs.Error
 	if err != nil && !errors.As(err, &e) {
 		err = retry.CallError(err)

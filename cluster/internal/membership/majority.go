@@ -71,10 +71,10 @@ func (m *Membership) checkMajorityWithout(ctx context.Context, leaving raft.Serv
 		node, responding, len(remaining), strings.Join(why, "; "), advice)
 }
 
-// TakeVotes demotes voters that have been restarted as non-voters, and notifies
+// DemoteVoters demotes voters that have been restarted as non-voters, and notifies
 // members that were demoted while they were down. It runs while this node is the
 // leader.
-func (m *Membership) TakeVotes(ctx context.Context) {
+func (m *Membership) DemoteVoters(ctx context.Context) {
 	lastLogged := ""
 	m.pollMembers(ctx, demoteInterval, func(s raft.Server, all []raft.Server) {
 		if s.Suffrage != raft.Voter {
@@ -132,7 +132,7 @@ func (m *Membership) notifyDemoted(ctx context.Context, s raft.Server) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
-	return m.Roster.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "demoted", ID: string(s.ID)})
+	return m.Roster.Send(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "demoted", ID: string(s.ID)})
 }
 
 // StillVotes reports whether this server is a voter although it is configured as a

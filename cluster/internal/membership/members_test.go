@@ -265,7 +265,7 @@ func TestCallsOfNonMembers(t *testing.T) {
 	}{
 		"a member's operation":       {m.Admits(from("n2"), peer.VerbAdmin), true},
 		"a non-member's operation":   {m.Admits(from("n3"), peer.VerbAdmin), false},
-		"a removed node's report":    {m.Admits(from("n3"), peer.VerbSeat), true},
+		"a removed node's report":    {m.Admits(from("n3"), peer.VerbClearance), true},
 		"a node's own join":          {m.authorizeJoin(from("n3"), joinRequest{RaftID: "n3@a"}), true},
 		"a forwarded join":           {m.authorizeJoin(from("n2"), joinRequest{RaftID: "n3@a"}), true},
 		"a join in a member's name":  {m.authorizeJoin(from("n3"), joinRequest{RaftID: "n2@b"}), false},

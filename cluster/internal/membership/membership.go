@@ -37,7 +37,7 @@ type Replica interface {
 	LookUp(id string) (found raft.Server, voters int, err error)
 	HasMember(nodeID string) bool
 	IsMember() bool
-	Place(s raft.Server) raft.ServerAddress
+	AddressOf(s raft.Server) raft.ServerAddress
 
 	Bootstrap(servers []raft.Server) error
 	AddNonvoter(id, addr string) error
@@ -53,11 +53,11 @@ type Others interface {
 	Greet(ctx context.Context, addr string) (peer.Hello, error)
 	GreetNode(ctx context.Context, addr, nodeID string) (peer.Hello, error)
 	GreetAll(addresses []string) (responses []peer.Hello, problems map[string]error)
-	Ask(ctx context.Context, addr string, verb peer.Verb, request any) error
+	Send(ctx context.Context, addr string, verb peer.Verb, request any) error
 	Absent(ctx context.Context, servers []raft.Server, last uint64) map[raft.ServerID]string
-	TellLast(ctx context.Context)
+	ReportState(ctx context.Context)
 	Stamp() (tree.Time, error)
-	Seated() <-chan struct{}
+	Cleared() <-chan struct{}
 }
 
 // Config holds the dependencies and settings of a Membership. Undocumented fields
@@ -86,11 +86,11 @@ type Config struct {
 	Hello func() peer.Hello
 	// Read returns a linearizable view.
 	Read func(ctx context.Context) (*fsm.View, error)
-	// Asker returns the user who made the request in ctx, or "" if unknown.
-	Asker func(ctx context.Context) string
-	// HasRoom returns nil if this node's disk has free space and, if swift is set,
+	// Requester returns the user who made the request in ctx, or "" if unknown.
+	Requester func(ctx context.Context) string
+	// CheckDisk returns nil if this node's disk has free space and, if swift is set,
 	// is not slow. A leader uses it to choose a successor.
-	HasRoom func(raftID string, swift bool) error
+	CheckDisk func(raftID string, swift bool) error
 	// LastContact returns when a server last responded to Raft during this node's
 	// term as leader, if it has. If it is nil, unreachable voters are never demoted.
 	LastContact func(id raft.ServerID) (at time.Time, heard bool)

@@ -39,14 +39,14 @@ type fakeCluster struct {
 
 var leaderTerm = &replica.Term{Number: 1}
 
-func (*fakeCluster) Leads() *replica.Term                 { return leaderTerm }
-func (*fakeCluster) Leader() (addr string, self, ok bool) { return "", true, true }
-func (*fakeCluster) LeaderChanged() <-chan struct{}       { return nil }
-func (*fakeCluster) Stopped() <-chan struct{}             { return nil }
-func (*fakeCluster) Usable() error                        { return nil }
-func (*fakeCluster) LastIndex() uint64                    { return 0 }
-func (*fakeCluster) IsSelf(s raft.Server) bool            { return s.ID == "n1@a" }
-func (*fakeCluster) AllRead(context.Context, int) error   { return nil }
+func (*fakeCluster) Leads() *replica.Term                       { return leaderTerm }
+func (*fakeCluster) Leader() (addr string, self, ok bool)       { return "", true, true }
+func (*fakeCluster) LeaderChanged() <-chan struct{}             { return nil }
+func (*fakeCluster) Stopped() <-chan struct{}                   { return nil }
+func (*fakeCluster) Usable() error                              { return nil }
+func (*fakeCluster) LastIndex() uint64                          { return 0 }
+func (*fakeCluster) IsSelf(s raft.Server) bool                  { return s.ID == "n1@a" }
+func (*fakeCluster) CheckAllSupport(context.Context, int) error { return nil }
 
 func (w *fakeCluster) Stamp() (tree.Time, error) {
 	return 1 + tree.Time(w.elapsed.Microseconds()), w.stampErr
@@ -168,7 +168,7 @@ func newLeader(t *testing.T, members ...string) (*fakeCluster, *Membership) {
 	return w, New(Config{
 		Replica: w, Roster: w, Gate: g, Quorum: quorum.New(w, termReporter{cluster: w}), Owner: owner, Self: "n1@a", Log: log,
 		NodeID: "n1", Join: []string{"n1:1", "n2:1", "n3:1"}, BootstrapExpect: 3, RequireJoinToken: true,
-		Asker: func(context.Context) string { return "" },
+		Requester: func(context.Context) string { return "" },
 	})
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/treenode/treenode/cluster/datadir"
 )
 
-// KeepPeers rewrites peers.json after every configuration change, until the node
+// PersistPeers rewrites peers.json after every configuration change, until the node
 // stops.
-func (m *Membership) KeepPeers() {
+func (m *Membership) PersistPeers() {
 	saved, err := datadir.ReadPeers(m.DataDir)
 	if err != nil {
 		m.Log.Warn("recreating the list of peers", "error", err)

@@ -31,7 +31,7 @@ const (
 	absenceSteps = 144
 )
 
-// promoter holds the state of TendMembers for one term.
+// promoter holds the state of ReconcileMembers for one term.
 type promoter struct {
 	*Membership
 	termStart time.Time
@@ -48,10 +48,10 @@ func newPromoter(m *Membership) promoter {
 	return promoter{m, time.Now(), map[raft.ServerID]time.Time{}, map[int]uint64{}, map[raft.ServerID]uint64{}}
 }
 
-// TendMembers promotes non-voters that have caught up, demotes unreachable voters that
+// ReconcileMembers promotes non-voters that have caught up, demotes unreachable voters that
 // have successors, and removes replaced members that do not return.
 // It runs while this node is the leader.
-func (m *Membership) TendMembers(ctx context.Context) {
+func (m *Membership) ReconcileMembers(ctx context.Context) {
 	p := newPromoter(m)
 	lastLogged := ""
 	for range signal.Every(promoteInterval, ctx.Done()) {

@@ -96,7 +96,7 @@ func (m *Membership) removeMember(ctx context.Context, id string) error {
 		// cluster.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peer.HelloTimeout)
 		defer cancel()
-		if err := m.Roster.Ask(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "removed", ID: string(s.ID)}); err != nil {
+		if err := m.Roster.Send(ctx, string(s.Address), peer.VerbAdmin, roster.Admin{Op: "removed", ID: string(s.ID)}); err != nil {
 			m.Log.Warn("cannot notify the removed server", "server", s.ID, "error", err)
 		}
 	}

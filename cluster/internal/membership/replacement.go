@@ -75,7 +75,7 @@ func (m *Membership) checkQuorumWithout(ctx context.Context, servers []raft.Serv
 	if term == nil {
 		return errs.New(errs.NoLeader, replica.ErrNotLeader, "this node is not the leader, or has not confirmed its leadership yet")
 	}
-	return m.Quorum.Without(ctx, term, servers, string(id))
+	return m.Quorum.ConfirmWithout(ctx, term, servers, string(id))
 }
 
 // storeRecord commits a server's record. The caller must be the leader and hold the
@@ -157,7 +157,7 @@ func (m *Membership) findDisplaced(ctx context.Context, j joinRequest, servers [
 
 // responds reports whether a member is running, at whichever address it was found.
 func (m *Membership) responds(ctx context.Context, s raft.Server) bool {
-	h, err := m.Roster.Greet(ctx, string(m.Replica.Place(s)))
+	h, err := m.Roster.Greet(ctx, string(m.Replica.AddressOf(s)))
 	return err == nil && h.RaftID == string(s.ID)
 }
 

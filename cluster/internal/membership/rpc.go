@@ -38,8 +38,8 @@ type adminRequest struct {
 	JoinToken *joinTokenRequest `json:"join_token,omitempty"` // for "join token"
 }
 
-// AnswerPledge handles peer.VerbPledge.
-func (m *Membership) AnswerPledge(ctx context.Context, body []byte) ([]byte, error) {
+// HandlePledge handles peer.VerbPledge.
+func (m *Membership) HandlePledge(ctx context.Context, body []byte) ([]byte, error) {
 	return roster.Handle(body, func(p pledgeRequest) error {
 		if rejected := m.authorizePledge(ctx, p); rejected != nil {
 			return rejected
@@ -48,8 +48,8 @@ func (m *Membership) AnswerPledge(ctx context.Context, body []byte) ([]byte, err
 	})
 }
 
-// AnswerJoin handles peer.VerbJoin.
-func (m *Membership) AnswerJoin(ctx context.Context, body []byte) ([]byte, error) {
+// HandleJoin handles peer.VerbJoin.
+func (m *Membership) HandleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	return roster.Handle(body, func(j joinRequest) error {
 		if rejected := m.authorizeJoin(ctx, j); rejected != nil {
 			return rejected
@@ -58,8 +58,8 @@ func (m *Membership) AnswerJoin(ctx context.Context, body []byte) ([]byte, error
 	})
 }
 
-// AnswerAdmin handles peer.VerbAdmin.
-func (m *Membership) AnswerAdmin(ctx context.Context, body []byte) ([]byte, error) {
+// HandleAdmin handles peer.VerbAdmin.
+func (m *Membership) HandleAdmin(ctx context.Context, body []byte) ([]byte, error) {
 	return roster.Handle(body, func(a adminRequest) error { return m.handleAdmin(ctx, a) })
 }
 
@@ -84,7 +84,7 @@ func (m *Membership) handleAdmin(ctx context.Context, a adminRequest) error {
 		}
 		return m.confirmDispensable(ctx, a.ID)
 	case "room":
-		return m.HasRoom(a.ID, a.Swift)
+		return m.CheckDisk(a.ID, a.Swift)
 	case "removed":
 		if a.ID != m.Self {
 			return errs.New(errs.Invalid, nil, "the request reached the wrong server: %s responds at that address; check the members' peer addresses", m.Self)

@@ -14,7 +14,7 @@ import (
 // there is one. Call it before Close, so that in-flight requests can continue on
 // the new leader. Close may be called even if HandOver fails.
 func (m *Membership) HandOver(ctx context.Context) error {
-	m.Roster.TellLast(ctx)
+	m.Roster.ReportState(ctx)
 	servers, err := m.Replica.Servers()
 	if err != nil || m.Replica.Usable() != nil || m.Replica.State() != raft.Leader {
 		return nil //nolint:nilerr // nothing to hand over

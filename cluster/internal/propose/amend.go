@@ -36,7 +36,7 @@ func amendsPendingClaim(c *candidates.Choice, committed, pending *tree.State) bo
 
 // amendBesideQueue serves the amendment of a caller who must leave reservations alone. The queue admits the
 // result as it does a claim that names its providers. If a provider is reserved, the next search avoids it.
-func (pr *Proposer) amendBesideQueue(ctx context.Context, original *Question, from *source) (fsm.Result, error) {
+func (pr *Proposer) amendBesideQueue(ctx context.Context, original *SchedulingRequest, from *source) (fsm.Result, error) {
 	q, term := *original, pr.Leads()
 	q.Choice.Request.Stop = ctx.Err
 	if rejected := q.OutdatedNames(pr.View()); rejected != nil {
@@ -51,13 +51,13 @@ func (pr *Proposer) amendBesideQueue(ctx context.Context, original *Question, fr
 		switch {
 		case err != nil:
 			return fsm.Result{}, err
-		case chosen.Answer != nil && chosen.Answer.Refused != nil && reserved != nil:
+		case chosen.Result != nil && chosen.Result.Refused != nil && reserved != nil:
 			return *reserved, nil
-		case chosen.Answer != nil:
-			return *chosen.Answer, nil
+		case chosen.Result != nil:
+			return *chosen.Result, nil
 		}
 		result, logged, err := pr.proposeIfAdmitted(&chooseRequest{ctx: ctx, question: &q, source: from}, &chosen)
-		if err != nil || !Overtaken(&result) {
+		if err != nil || !LostRace(&result) {
 			return result, err
 		}
 		if logged || result.Refused.Code != tree.CodeForbidden {
@@ -77,28 +77,28 @@ func (pr *Proposer) amendBesideQueue(ctx context.Context, original *Question, fr
 }
 
 // searchBesideQueue evaluates q on the committed state, once fewer than maxSearchesBesideQueue others are running.
-func (pr *Proposer) searchBesideQueue(ctx context.Context, q *Question) (Chosen, error) {
+func (pr *Proposer) searchBesideQueue(ctx context.Context, q *SchedulingRequest) (Evaluation, error) {
 	select {
 	case pr.searchesBesideQueue <- struct{}{}:
 		defer func() { <-pr.searchesBesideQueue }()
 	case <-ctx.Done():
-		return Chosen{}, endedBeforeChoice(errs.Deadline, ctx.Err())
+		return Evaluation{}, endedBeforeChoice(errs.Deadline, ctx.Err())
 	}
 	view := pr.View()
-	chosen, err := q.On(view, view.Tree, pr.Now(), 0, new(candidates.Chooser))
+	chosen, err := q.Evaluate(view, view.Tree, pr.Now(), 0, new(candidates.Chooser))
 	switch {
 	case err == nil:
 		return chosen, nil
 	case ctx.Err() != nil:
-		return Chosen{}, endedBeforeChoice(errs.Deadline, ctx.Err())
+		return Evaluation{}, endedBeforeChoice(errs.Deadline, ctx.Err())
 	case errors.Is(err, candidates.ErrTooHard):
-		return Chosen{}, tooHardError(err)
+		return Evaluation{}, tooHardError(err)
 	}
-	return Chosen{}, searchError(err)
+	return Evaluation{}, searchError(err)
 }
 
 // proposeIfAdmitted proposes a choice and waits for its result, unless the queue rejects it. logged is false if it has.
-func (pr *Proposer) proposeIfAdmitted(req *chooseRequest, c *Chosen) (result fsm.Result, logged bool, err error) {
+func (pr *Proposer) proposeIfAdmitted(req *chooseRequest, c *Evaluation) (result fsm.Result, logged bool, err error) {
 	encoded, _, err := logcommand.Encode(c.Command)
 	if err != nil {
 		return fsm.Result{}, false, err

@@ -13,7 +13,7 @@ import (
 
 func TestAmendmentRoundTrip(t *testing.T) {
 	ids := []idset.ID{{Hi: 1 << 63, Lo: 1<<64 - 1}}
-	q := Question{RequestID: tree.UUID{0: 1, 6: 0x70, 8: 0x80}, Choice: candidates.Choice{
+	q := SchedulingRequest{RequestID: tree.UUID{0: 1, 6: 0x70, 8: 0x80}, Choice: candidates.Choice{
 		Request:       candidates.Request{Groups: []candidates.Group{{IDs: map[string][]idset.ID{"CUSTOM_IP": ids}}}},
 		Consumers:     []tree.ConsumerClaim{{Consumer: tree.UUID{2}}},
 		Preconditions: []tree.Precondition{{Kind: tree.ConsumerGeneration, Consumer: tree.UUID{2}, Value: 7}},
@@ -39,7 +39,7 @@ func TestSearchBesideQueueWaitsForASlot(t *testing.T) {
 	pr.searchesBesideQueue <- struct{}{}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := pr.searchBesideQueue(ended, &Question{}); errs.CodeIn(err) != errs.Deadline {
+	if _, err := pr.searchBesideQueue(ended, &SchedulingRequest{}); errs.CodeIn(err) != errs.Deadline {
 		t.Errorf("got %v, want the code %s", err, errs.Deadline)
 	}
 }

@@ -14,9 +14,9 @@ import (
 // proposal is a command that waits for its result.
 type proposal struct {
 	command []byte
-	note    []byte   // optional command that must go into the same entry; see Question.Note
-	source  *source  // nil if the node itself issued the command
-	group   *Company // nil if the command is not part of a group
+	note    []byte        // optional command that must go into the same entry; see SchedulingRequest.Marker
+	source  *source       // nil if the node itself issued the command
+	group   *CommandGroup // nil if the command is not part of a group
 	// deadline is the caller's deadline, or zero if it has none.
 	deadline time.Time
 	// taken is set by whichever side acts first: the batcher when it dequeues the proposal, or the
@@ -287,21 +287,21 @@ func failAll(batch []*proposal, err error) {
 	}
 }
 
-// Company groups commands that are about to be proposed concurrently, so that they share a log entry.
+// CommandGroup joins commands that are about to be proposed concurrently, so that they share a log entry.
 // The first command waits briefly until the others have arrived or been withdrawn.
-type Company struct{ pending atomic.Int64 }
+type CommandGroup struct{ pending atomic.Int64 }
 
 // memberKey is the context key for a *groupMember.
 type memberKey struct{}
 
 type groupMember struct {
-	group   *Company
+	group   *CommandGroup
 	arrived atomic.Bool
 }
 
-// With adds a command to the group and returns the context to propose it with. Call missed if the
+// Add adds a command to the group and returns the context to propose it with. Call missed if the
 // command will not be proposed after all; calling it after the proposal has no effect.
-func (c *Company) With(ctx context.Context) (_ context.Context, missed func()) {
+func (c *CommandGroup) Add(ctx context.Context) (_ context.Context, missed func()) {
 	member := &groupMember{group: c}
 	c.pending.Add(1)
 	return context.WithValue(ctx, memberKey{}, member), member.arrive
@@ -315,7 +315,7 @@ func (m *groupMember) arrive() {
 
 // markArrived records that the command of ctx has arrived. It returns the command's group, or nil if it
 // has none.
-func markArrived(ctx context.Context) *Company {
+func markArrived(ctx context.Context) *CommandGroup {
 	member, ok := ctx.Value(memberKey{}).(*groupMember)
 	if !ok {
 		return nil
@@ -325,7 +325,7 @@ func markArrived(ctx context.Context) *Company {
 }
 
 // waitForGroup waits, for at most maxResubmitDelay, until all commands of group have arrived.
-func (b *batcher) waitForGroup(group *Company) {
+func (b *batcher) waitForGroup(group *CommandGroup) {
 	if group == nil || group.pending.Load() == 0 {
 		return
 	}

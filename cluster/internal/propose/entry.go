@@ -28,7 +28,7 @@ func (pr *Proposer) proposeEntry(batch []*proposal, release func(succeeded bool)
 			failAll(batch, err)
 			return
 		}
-		pr.Observe(event.Event{Kind: event.Commit, Took: applied.Began.Sub(start), Count: len(batch)})
+		pr.Observe(event.Event{Kind: event.Commit, Took: applied.Started.Sub(start), Count: len(batch)})
 		failpoint.Reach(failpoint.CommitAnswer)
 		results := applied.Results
 		for _, p := range batch {
@@ -38,7 +38,7 @@ func (pr *Proposer) proposeEntry(batch []*proposal, release func(succeeded bool)
 			}
 			if p.trace != nil {
 				res.timings = &proposalTimings{
-					proposed: start, committed: applied.Began, applied: applied.Ended,
+					proposed: start, committed: applied.Started, applied: applied.Ended,
 					index: applied.Index, term: applied.Term, commands: len(batch),
 				}
 			}
@@ -49,7 +49,7 @@ func (pr *Proposer) proposeEntry(batch []*proposal, release func(succeeded bool)
 
 // encodeEntry encodes a batch as a log entry, with each command followed by its note. It fails if the disk is full.
 func (pr *Proposer) encodeEntry(batch []*proposal) ([]byte, error) {
-	if othersHaveSpace, diskErr := pr.Lack(); diskErr != nil {
+	if othersHaveSpace, diskErr := pr.CheckSpace(); diskErr != nil {
 		code := errs.NotReady
 		if othersHaveSpace {
 			code = errs.NoLeader // another voter will take over soon

@@ -110,7 +110,7 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand) (*
 	if err := pr.authorize(from, cmd); err != nil {
 		return nil, err
 	}
-	if err := pr.CommandRead(ctx, cmd); err != nil {
+	if err := pr.EnsureReadable(ctx, cmd); err != nil {
 		return nil, unsupportedError(err)
 	}
 	if err := pr.check(ctx, cmd, f.command, from); err != nil {
@@ -127,9 +127,9 @@ func (pr *Proposer) enqueueForwarded(ctx context.Context, f forwardedCommand) (*
 	return p, err
 }
 
-// AnswerForward handles a peer.VerbOrigins request.
-func (pr *Proposer) AnswerForward(ctx context.Context, body []byte) ([]byte, error) {
-	if _, self, _ := pr.Leader(); !self || !pr.View().Serves() {
+// HandleForward handles a peer.VerbOrigins request.
+func (pr *Proposer) HandleForward(ctx context.Context, body []byte) ([]byte, error) {
+	if _, self, _ := pr.Leader(); !self || !pr.View().HasSupportedRules() {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}
 	}
 	commands, err := decodeForward(body)

@@ -27,9 +27,9 @@ func TestRejectionAfterUnansweredForwardIsUnknown(t *testing.T) {
 				if calls++; calls <= unanswered {
 					return nil, &peer.CallError{Sent: true, Err: io.ErrUnexpectedEOF}
 				}
-				return leader.AnswerChoose(ctx, body)
+				return leader.HandleChoose(ctx, body)
 			}}.start(t)
-			result, err := follower.Choose(t.Context(), propose.Question{RequestID: tree.UUID(uuid.Must(uuid.NewV7())), Choice: candidates.Choice{
+			result, err := follower.Choose(t.Context(), propose.SchedulingRequest{RequestID: tree.UUID(uuid.Must(uuid.NewV7())), Choice: candidates.Choice{
 				Request:   candidates.Request{Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "VCPU", Amount: 1}}}}},
 				Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{1}}},
 			}})

@@ -30,7 +30,7 @@ const (
 	maxBatchDelay = 4 * time.Millisecond
 	// maxResubmitDelay limits how long a batch waits for the clients of the previous one.
 	// maxResubmitBackoff limits how many batches skip that wait after it was unsuccessful.
-	maxResubmitDelay   = replica.CommitRest / 2
+	maxResubmitDelay   = replica.CommitIndexDelay / 2
 	maxResubmitBackoff = 63
 	// QueueMax limits the number of queued commands, and QueueBytesMax their total size. Both apply
 	// separately to the queue for the log and the queue for forwarding.

@@ -16,7 +16,7 @@ func (pr *Proposer) checkRemoval(cmd fsm.Command) error {
 	case pr.Leads() == nil: // the result may be in the part of the log that it has not applied
 		return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
 	}
-	return pr.Memory.AdmitRemoval(cmd.RequestID, cost, func(id tree.UUID) bool { return pr.View().Unused(id) })
+	return pr.Memory.AdmitRemoval(cmd.RequestID, cost, func(id tree.UUID) bool { return pr.View().IsUnusedID(id) })
 }
 
 // checkMemory returns errs.MemoryFull if the leader must not propose cmd. A repeated request still gets its result.
@@ -36,7 +36,7 @@ func (pr *Proposer) checkMemory(cmd fsm.Command, from *source) error {
 
 // checkMemoryBeforeSearch refuses a new question at once if checkMemory would refuse any choice for it. Otherwise its
 // caller might wait for hours to be refused.
-func (pr *Proposer) checkMemoryBeforeSearch(q *Question) error {
+func (pr *Proposer) checkMemoryBeforeSearch(q *SchedulingRequest) error {
 	isSingleLease := q.Choice.Lease != 0 && len(q.Choice.Consumers) == 1
 	hasWaited := q.wait != nil && q.wait.Ticket.ID != q.RequestID
 	if isSingleLease || hasWaited || q.Choice.Amend != nil { // an amendment may only drop
@@ -56,7 +56,7 @@ func (pr *Proposer) memoryRefusal(id tree.UUID) error {
 		return nil
 	case pr.Leads() == nil: // the result may be in the part of the log that it has not applied
 		return errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
-	case !pr.View().Unused(id):
+	case !pr.View().IsUnusedID(id):
 		return nil
 	}
 	return refusal

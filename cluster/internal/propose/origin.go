@@ -65,7 +65,7 @@ func OriginOf(ctx context.Context) (Origin, bool) {
 // Logged returns the fields that are stored in the Raft log and the audit log.
 func (o Origin) Logged() fsm.Origin {
 	logged := fsm.Origin{
-		User: o.User, Project: o.Project, System: o.System, Action: o.Action, Request: Cut(o.Request, maxRequestIDBytes),
+		User: o.User, Project: o.Project, System: o.System, Action: o.Action, Request: Truncate(o.Request, maxRequestIDBytes),
 		Client: o.Client, GlobalRequest: o.GlobalRequest,
 	}
 	if o.Token != (tree.TokenHash{}) {
@@ -117,8 +117,8 @@ func (s *source) check() error {
 	return nil
 }
 
-// Cut truncates s to at most limit bytes without splitting a UTF-8 character.
-func Cut(s string, limit int) string {
+// Truncate shortens s to at most limit bytes without splitting a UTF-8 character.
+func Truncate(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}

@@ -40,8 +40,8 @@ func TestRoleCannotPassForAttribute(t *testing.T) {
 
 func TestCutKeepsWholeCharacters(t *testing.T) {
 	for limit, want := range []string{"", "a", "a", "a", "a€", "a€b"} {
-		if got := Cut("a€b", limit); got != want {
-			t.Errorf("Cut(%d) = %q, want %q", limit, got, want)
+		if got := Truncate("a€b", limit); got != want {
+			t.Errorf("Truncate(%d) = %q, want %q", limit, got, want)
 		}
 	}
 }

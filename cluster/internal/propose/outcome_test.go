@@ -33,15 +33,15 @@ type hop struct {
 	call    func(context.Context, peer.Verb, []byte) ([]byte, error) // nil on the leader
 }
 
-func (hop) View() *fsm.View                                { return &fsm.View{Tree: tree.New().WithRules(tree.RulesNewest)} }
-func (h hop) Leader() (addr string, self, ok bool)         { return "leader", h.call == nil, true }
-func (hop) LeaderChanged() <-chan struct{}                 { return nil }
-func (hop) Leads() *replica.Term                           { return new(replica.Term) }
-func (hop) Usable() error                                  { return nil }
-func (h hop) Stopped() <-chan struct{}                     { return h.stopped }
-func (hop) CommandRead(context.Context, fsm.Command) error { return nil }
-func (hop) Now() tree.Time                                 { return tree.Time(time.Now().UnixMicro()) }
-func (h hop) Stamp() (tree.Time, error)                    { return h.Now(), nil }
+func (hop) View() *fsm.View                                   { return &fsm.View{Tree: tree.New().WithRules(tree.RulesNewest)} }
+func (h hop) Leader() (addr string, self, ok bool)            { return "leader", h.call == nil, true }
+func (hop) LeaderChanged() <-chan struct{}                    { return nil }
+func (hop) Leads() *replica.Term                              { return new(replica.Term) }
+func (hop) Usable() error                                     { return nil }
+func (h hop) Stopped() <-chan struct{}                        { return h.stopped }
+func (hop) EnsureReadable(context.Context, fsm.Command) error { return nil }
+func (hop) Now() tree.Time                                    { return tree.Time(time.Now().UnixMicro()) }
+func (h hop) Stamp() (tree.Time, error)                       { return h.Now(), nil }
 
 func (h hop) Append([]byte) func() (replica.Applied, error) {
 	return func() (replica.Applied, error) { return replica.Applied{}, h.append() }
@@ -59,7 +59,7 @@ func (h hop) start(t *testing.T) *propose.Proposer {
 	h.stopped = t.Context().Done()
 	return propose.New(propose.Config{
 		Replica: h, Gate: h, Others: h, Timeout: time.Second,
-		Observe: func(event.Event) {}, Lack: func() (bool, error) { return false, nil },
+		Observe: func(event.Event) {}, CheckSpace: func() (bool, error) { return false, nil },
 	})
 }
 
@@ -97,7 +97,7 @@ func wantOutcome(t *testing.T, want wire.Kind, logErr error, network func([]byte
 			if appended.Load() {
 				return nil, &peer.Error{Code: peer.CodeNotLeader}
 			}
-			resp, err := leader.AnswerForward(ctx, body)
+			resp, err := leader.HandleForward(ctx, body)
 			if err != nil {
 				return nil, err
 			}

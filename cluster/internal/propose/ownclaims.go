@@ -60,7 +60,7 @@ func (pr *Proposer) checkReservations(ctx context.Context, cmd fsm.Command, enco
 		return nil
 	}
 	hash := sha256.Sum256(encoded)
-	if _, retry := pr.admitted.get(hash); retry || !view.Unused(cmd.RequestID) {
+	if _, retry := pr.admitted.get(hash); retry || !view.IsUnusedID(cmd.RequestID) {
 		return nil
 	}
 	var rejected *tree.Error
@@ -110,7 +110,7 @@ func claimsIn(txn tree.Txn) []tree.ConsumerClaim {
 }
 
 // checkQueued rejects a scheduling request that would bypass the queue, if its caller must respect it.
-func (pr *Proposer) checkQueued(q *Question, from *source) error {
+func (pr *Proposer) checkQueued(q *SchedulingRequest, from *source) error {
 	waits := q.wait != nil && !q.wait.NoWait
 	if !from.respectsQueue() || waits {
 		return nil

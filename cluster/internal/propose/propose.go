@@ -189,7 +189,7 @@ func (c *Call) beginAttempt() attempt {
 	case !ok:
 		return attempt{err: errs.New(errs.NoLeader, nil, "no leader is known")}
 	case self:
-		if err := pr.CommandRead(c.ctx, cmd); err != nil {
+		if err := pr.EnsureReadable(c.ctx, cmd); err != nil {
 			return attempt{err: err}
 		}
 		if err := pr.check(c.ctx, cmd, command, c.from); err != nil {

@@ -14,7 +14,7 @@ func (s *source) restricted() bool {
 
 // check returns an error if the leader must not propose cmd, whose encoding is encoded.
 func (pr *Proposer) check(ctx context.Context, cmd fsm.Command, encoded []byte, from *source) error {
-	if cmd.IsNote() { // a marker changes nothing, and is found by its bytes
+	if cmd.IsMarker() { // a marker changes nothing, and is found by its bytes
 		return nil
 	}
 	if err := pr.checkRemoval(cmd); err != nil { // first, because checkMemory may try cmd
@@ -24,7 +24,7 @@ func (pr *Proposer) check(ctx context.Context, cmd fsm.Command, encoded []byte, 
 		return err
 	}
 	if from.restricted() {
-		if !pr.View().Unused(cmd.RequestID) { // the state machine repeats the result, or rejects the ID
+		if !pr.View().IsUnusedID(cmd.RequestID) { // the state machine repeats the result, or rejects the ID
 			return nil
 		}
 		if err := pr.checkJobIDs(ctx, from, nil, cmd.Txn.Ops...); err != nil {

@@ -56,14 +56,14 @@ func searchPoolFor(t *testing.T, s *searcher, req *chooseRequest, consumers int)
 		t.Fatal(err)
 	}
 	group := candidates.Group{Resources: []candidates.Resource{{Class: "IPV4_ADDRESS", Amount: 1}}}
-	q := &Question{RequestID: tree.UUID{6: 0x70, 8: 0x80}, Choice: candidates.Choice{Request: candidates.Request{Groups: []candidates.Group{group}, Nested: true, Rules: candidates.OneMachine}}}
+	q := &SchedulingRequest{RequestID: tree.UUID{6: 0x70, 8: 0x80}, Choice: candidates.Choice{Request: candidates.Request{Groups: []candidates.Group{group}, Nested: true, Rules: candidates.OneMachine}}}
 	for i := range byte(consumers) {
 		q.Choice.Consumers = append(q.Choice.Consumers, tree.ConsumerClaim{Consumer: tree.UUID{3, i}, Project: "p", User: "u"})
 	}
 	req.question = q
 	chosen, err := s.search(req, fsm.New(nil).View(), state, 2, new(candidates.Chooser))
-	if chosen.Answer != nil {
-		t.Fatalf("got the result %+v, want a choice or an error", chosen.Answer)
+	if chosen.Result != nil {
+		t.Fatalf("got the result %+v, want a choice or an error", chosen.Result)
 	}
 	return err
 }

@@ -31,8 +31,8 @@ const (
 	firstPollTimeout = 50 * time.Millisecond
 )
 
-// Turn specifies how a claim waits in the queue.
-type Turn struct {
+// WaitOptions specifies how a claim waits in the queue.
+type WaitOptions struct {
 	// Ticket is from an earlier response, or empty for a new claim.
 	Ticket string
 	// For is how much longer the client is willing to wait. If it is 0, the claim succeeds only if the
@@ -46,7 +46,7 @@ type Turn struct {
 // Waiting is the response to a request whose claim still waits.
 type Waiting = waitqueue.Waiting
 
-// waitParams is the form of a Turn that is sent to the leader; see waitqueue.Request. Its JSON is part
+// waitParams is the form of a WaitOptions that is sent to the leader; see waitqueue.Request. Its JSON is part
 // of the peer protocol.
 type waitParams struct {
 	Ticket  waitqueue.Ticket `json:"Ticket"`
@@ -62,10 +62,10 @@ type stillWaiting struct{ waitqueue.Waiting }
 
 func (*stillWaiting) Error() string { return "it is not this claim's turn yet" }
 
-// ChooseInTurn is like Choose, but waits in the leader's queue if capacity is lacking. If there is no
+// ChooseOrWait is like Choose, but waits in the leader's queue if capacity is lacking. If there is no
 // result after waitqueue.PollTimeout or t.For, it returns a Waiting response, and this request will never be
 // executed. To keep its position, the client calls again with the returned ticket and a new request ID.
-func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.Result, *Waiting, error) {
+func (pr *Proposer) ChooseOrWait(ctx context.Context, q SchedulingRequest, t WaitOptions) (fsm.Result, *Waiting, error) {
 	ticket := waitqueue.Ticket{Since: pr.Now(), ID: q.RequestID}
 	if t.Ticket != "" {
 		var err error
@@ -118,8 +118,8 @@ func (pr *Proposer) ChooseInTurn(ctx context.Context, q Question, t Turn) (fsm.R
 	return o.result, o.waiting, o.err
 }
 
-// poll makes one attempt of ChooseInTurn.
-func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
+// poll makes one attempt of ChooseOrWait.
+func (pr *Proposer) poll(ctx context.Context, q *SchedulingRequest, from *source) (fsm.Result, error) {
 	if _, self, ok := pr.Leader(); self || !ok || q.wait.NoWait {
 		return pr.chooseOnce(ctx, q, from)
 	}
@@ -143,7 +143,7 @@ func (pr *Proposer) poll(ctx context.Context, q *Question, from *source) (fsm.Re
 // delayCheckIn blocks, for at most maxDelay, until polling the leader again is worthwhile: the claims
 // ahead may have been served, and this node's state has free capacity. Without the second condition,
 // all claims that are next for different machines would keep polling the leader.
-func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.Waiting, maxDelay time.Duration) {
+func (pr *Proposer) delayCheckIn(ctx context.Context, q *SchedulingRequest, w waitqueue.Waiting, maxDelay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, maxDelay)
 	defer cancel()
 	var checked uint64 // the last revision that lacked capacity
@@ -168,17 +168,17 @@ func (pr *Proposer) delayCheckIn(ctx context.Context, q *Question, w waitqueue.W
 
 // lacksCapacity reports whether a quick search on view fails for lack of capacity or because of the
 // project's limit.
-func (q *Question) lacksCapacity(view *fsm.View, at tree.Time) bool {
-	chosen, _ := q.On(view, view.Tree, at, quickSearchSteps, new(candidates.Chooser))
-	if chosen.Answer == nil || chosen.Answer.Refused == nil {
+func (q *SchedulingRequest) lacksCapacity(view *fsm.View, at tree.Time) bool {
+	chosen, _ := q.Evaluate(view, view.Tree, at, quickSearchSteps, new(candidates.Chooser))
+	if chosen.Result == nil || chosen.Result.Refused == nil {
 		return false
 	}
-	code := chosen.Answer.Refused.Code
+	code := chosen.Result.Refused.Code
 	return code == tree.CodeCapacityExceeded || code == tree.CodeLimitExceeded
 }
 
-// KeepQueue serves the waiting claims until ctx, the context of this node's term, ends.
-func (pr *Proposer) KeepQueue(ctx context.Context) {
+// RunQueue serves the waiting claims until ctx, the context of this node's term, ends.
+func (pr *Proposer) RunQueue(ctx context.Context) {
 	term := pr.Leads()
 	confirm := func(ctx context.Context) error { return pr.confirmTerm(ctx, term) }
 	write := func(entry []byte) error {
@@ -198,7 +198,7 @@ func (pr *Proposer) KeepQueue(ctx context.Context) {
 func (pr *Proposer) Queue() *waitqueue.Queue { return pr.queue.Load() }
 
 // waitAsLeader queues a claim on this node, which is the leader.
-func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source) (fsm.Result, error) {
+func (pr *Proposer) waitAsLeader(ctx context.Context, q *SchedulingRequest, from *source) (fsm.Result, error) {
 	term, current := pr.Leads(), pr.queue.Load()
 	if term == nil || current == nil {
 		return fsm.Result{}, errs.New(errs.NoLeader, nil, "this node is not the confirmed leader")
@@ -210,7 +210,7 @@ func (pr *Proposer) waitAsLeader(ctx context.Context, q *Question, from *source)
 	}
 	req := &chooseRequest{ctx: context.WithoutCancel(ctx), question: &question, source: from}
 	result, waiting, err := current.Wait(ctx, waitqueue.Request{
-		ID: q.RequestID, Fingerprint: q.Print, User: q.User, Claim: scheduler.NewClaim(&question.Choice, q.wait.Within...),
+		ID: q.RequestID, Fingerprint: q.Fingerprint, User: q.User, Claim: scheduler.NewClaim(&question.Choice, q.wait.Within...),
 		Ticket: q.wait.Ticket, Timeout: min(q.wait.Timeout, waitqueue.PollTimeout), Last: q.wait.Last, NoWait: q.wait.NoWait,
 		Choose: func(in waitqueue.Input) (waitqueue.Decision, error) { return pr.decide(req, in) },
 	})
@@ -264,13 +264,13 @@ func (pr *Proposer) decide(req *chooseRequest, in waitqueue.Input) (waitqueue.De
 	if in.Waited && othersHaveName(in.State, &q.Choice) {
 		q.Choice.Names = nil
 	}
-	chosen, err := q.On(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
-	if err != nil || chosen.Answer != nil {
-		return waitqueue.Decision{Result: chosen.Answer}, err
+	chosen, err := q.Evaluate(in.View, in.State, in.At, in.MaxSteps, in.Chooser)
+	if err != nil || chosen.Result != nil {
+		return waitqueue.Decision{Result: chosen.Result}, err
 	}
 	command := chosen.Command
 	return waitqueue.Decision{Txn: command.Txn, Next: chosen.State, Propose: func() (func(context.Context) (fsm.Result, error), error) {
-		p, batcher, err := pr.proposeChosen(req, &Chosen{Command: command})
+		p, batcher, err := pr.proposeChosen(req, &Evaluation{Command: command})
 		return func(ctx context.Context) (fsm.Result, error) { return batcher.await(ctx, p) }, err
 	}}, nil
 }

@@ -26,7 +26,7 @@ func TestNameOfAnotherPersonEndsNoWait(t *testing.T) {
 		user           string
 		waited, starts bool
 	}{{"bob", true, true}, {"bob", false, false}, {"ann", true, false}} {
-		question := &Question{RequestID: tree.UUID{6: 0x70, 8: 0x80}, Choice: candidates.Choice{
+		question := &SchedulingRequest{RequestID: tree.UUID{6: 0x70, 8: 0x80}, Choice: candidates.Choice{
 			Request:   candidates.Request{Groups: []candidates.Group{{Resources: []candidates.Resource{{Class: "PGPU", Amount: 1}}}}},
 			Consumers: []tree.ConsumerClaim{{Consumer: tree.UUID{3}, Project: "p", User: c.user}}, Names: []string{"train"},
 		}}

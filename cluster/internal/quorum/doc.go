@@ -25,7 +25,7 @@
 // A term does shrink if a directory is rolled back, so a follower sends it only once
 // it is cleared to vote. The full Raft ID keeps a server from counting for another
 // with its node ID. A request may be delayed for any time, so it proves nothing for
-// other callers: never for a shared round, Confirm or Without.
+// other callers: never for a shared round, Confirm or ConfirmWithout.
 //
 // # Known limits
 //

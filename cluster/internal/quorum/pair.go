@@ -14,7 +14,7 @@ import (
 const termBytes = 8
 
 // Identify makes this server send its Raft ID and term with its reads, once seated is closed.
-// speaksFor checks the IDs that others send; see roster.SpeaksFor. Call it before the first read.
+// speaksFor checks the IDs that others send; see roster.CheckCallerIs. Call it before the first read.
 func (q *Quorum) Identify(raftID string, seated <-chan struct{}, speaksFor func(ctx context.Context, nodeID string) *peer.Error) {
 	q.raftID = raftID
 	q.seated = seated
@@ -30,13 +30,13 @@ func (q *Quorum) readRequest() []byte {
 	return append(EncodeIndex(q.CurrentTerm()), q.raftID...)
 }
 
-// AnswerRequest handles peer.VerbReadIndex. It responds at once if the request proves that a majority
-// follows this leader, and otherwise like Answer.
-func (q *Quorum) AnswerRequest(ctx context.Context, body []byte) ([]byte, error) {
+// HandleReadIndex handles peer.VerbReadIndex. It responds at once if the request proves that a majority
+// follows this leader, and otherwise like ConfirmedIndex.
+func (q *Quorum) HandleReadIndex(ctx context.Context, body []byte) ([]byte, error) {
 	if index, ok := q.confirmWithSender(ctx, body); ok {
 		return EncodeIndex(index), nil
 	}
-	return q.Answer(ctx)
+	return q.ConfirmedIndex(ctx)
 }
 
 // confirmWithSender returns the commit index if this leader and the request's sender are a majority

@@ -102,9 +102,9 @@ func TestFollowerConfirmsItsOwnRead(t *testing.T) {
 			c.leader.fakeCluster = make(fakeCluster, c.members) // no query gets a response
 			q := New(&c.leader, &c.leader)
 			q.Identify("0", nil, notNode2)
-			resp, err := q.AnswerRequest(t.Context(), c.body)
+			resp, err := q.HandleReadIndex(t.Context(), c.body)
 			if got := err == nil && bytes.Equal(resp, EncodeIndex(7)); got != c.want {
-				t.Errorf("%s: AnswerRequest() = %v, %v; want an index: %v", c.name, resp, err, c.want)
+				t.Errorf("%s: HandleReadIndex() = %v, %v; want an index: %v", c.name, resp, err, c.want)
 			}
 			time.Sleep(time.Hour) // virtual; queries outlive their callers
 		})
@@ -118,14 +118,14 @@ func TestFollowerConfirmsNoOtherCall(t *testing.T) {
 		q.Identify("0", nil, notNode2)
 		servers, _ := c.Servers()
 		for name, call := range map[string]func() error{
-			"Answer":  func() error { _, err := q.Answer(t.Context()); return err },
+			"Answer":  func() error { _, err := q.ConfirmedIndex(t.Context()); return err },
 			"Confirm": func() error { return q.Confirm(t.Context()) },
-			"Without": func() error { return q.Without(t.Context(), leaderTerm, servers, "2") },
+			"Without": func() error { return q.ConfirmWithout(t.Context(), leaderTerm, servers, "2") },
 		} {
 			done := make(chan error)
 			go func() { done <- call() }()
 			synctest.Wait()
-			if _, err := q.AnswerRequest(t.Context(), request(2, "1")); err != nil {
+			if _, err := q.HandleReadIndex(t.Context(), request(2, "1")); err != nil {
 				t.Error(err)
 			}
 			if <-done == nil {

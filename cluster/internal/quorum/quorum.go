@@ -142,8 +142,8 @@ func (q *Quorum) Confirm(ctx context.Context) error {
 	return err
 }
 
-// Answer responds to peer.VerbReadIndex after a round of queries.
-func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
+// ConfirmedIndex returns the response to peer.VerbReadIndex after a round of queries.
+func (q *Quorum) ConfirmedIndex(ctx context.Context) ([]byte, error) {
 	if _, self, _ := q.Leader(); !self {
 		return nil, &peer.Error{Code: peer.CodeNotLeader, Message: "this node is not the leader"}
 	}
@@ -154,9 +154,9 @@ func (q *Quorum) Answer(ctx context.Context) ([]byte, error) {
 	return EncodeIndex(index), nil
 }
 
-// Without returns nil if a majority of voters follows this leader even when the
+// ConfirmWithout returns nil if a majority of voters follows this leader even when the
 // excluded server's vote is not counted.
-func (q *Quorum) Without(ctx context.Context, l *replica.Term, servers []raft.Server, excluded string) error {
+func (q *Quorum) ConfirmWithout(ctx context.Context, l *replica.Term, servers []raft.Server, excluded string) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.HelloTimeout)
 	defer cancel()
 	agreed, voters := q.countFollowers(ctx, l, servers, excluded)

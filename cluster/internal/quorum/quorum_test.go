@@ -85,7 +85,7 @@ func TestIndexNeedsAMajority(t *testing.T) {
 				ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
 				defer cancel()
 				servers, _ := c.terms.Servers()
-				if err := q.Without(ctx, leaderTerm, servers, "1"); (err == nil) != c.majorityWithout1 {
+				if err := q.ConfirmWithout(ctx, leaderTerm, servers, "1"); (err == nil) != c.majorityWithout1 {
 					t.Errorf("without server 1: %v", err)
 				}
 				time.Sleep(time.Hour) // virtual; shared rounds outlive their callers until they time out
@@ -113,10 +113,10 @@ func TestOnlyCurrentLeaderConfirms(t *testing.T) {
 			q := New(&c.leader, &c.leader)
 			servers, _ := q.Servers()
 			got := map[string]error{}
-			_, got["Answer"] = q.Answer(t.Context())
+			_, got["Answer"] = q.ConfirmedIndex(t.Context())
 			c.leader.indexRead = false
 			got["Confirm"] = q.Confirm(t.Context())
-			got["Without"] = q.Without(t.Context(), leaderTerm, servers, "2")
+			got["Without"] = q.ConfirmWithout(t.Context(), leaderTerm, servers, "2")
 			for call, err := range got {
 				if (err == nil) != c.want {
 					t.Errorf("%s: %s() = %v; want success: %t", c.name, call, err, c.want)
@@ -131,8 +131,8 @@ func TestWithoutExcludesByNodeOrRaftID(t *testing.T) {
 		c := fakeCluster{2, 2}
 		servers := []raft.Server{{ID: "0", Address: "0"}, {ID: "1@a", Address: "1"}}
 		for excluded, want := range map[string]bool{"0": false, "1": false, "1@a": false, "1@old": true} {
-			if err := New(c, c).Without(t.Context(), leaderTerm, servers, excluded); (err == nil) != want {
-				t.Errorf("Without(%s) = %v; want success: %t", excluded, err, want)
+			if err := New(c, c).ConfirmWithout(t.Context(), leaderTerm, servers, excluded); (err == nil) != want {
+				t.Errorf("ConfirmWithout(%s) = %v; want success: %t", excluded, err, want)
 			}
 		}
 	})
@@ -209,8 +209,8 @@ func TestFollowerNeverUsesItsOwnIndex(t *testing.T) {
 		wantNoIndex(t, "no leader", New(new(leaderless), follower))
 		wantNoIndex(t, "an unreachable leader", New(follower, responding(nil, net.ErrClosed)))
 		wantNoIndex(t, "an empty response", New(follower, responding(nil, nil)))
-		if resp, err := New(follower, follower).Answer(t.Context()); err == nil {
-			t.Errorf("Answer() on a follower = %v, want an error", resp)
+		if resp, err := New(follower, follower).ConfirmedIndex(t.Context()); err == nil {
+			t.Errorf("ConfirmedIndex() on a follower = %v, want an error", resp)
 		}
 	})
 }

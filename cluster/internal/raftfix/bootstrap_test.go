@@ -33,8 +33,8 @@ func TestInterruptedBootstrapIsReset(t *testing.T) {
 		if err := c.before(store); err != nil {
 			t.Fatal(err)
 		}
-		if err := BeginAgain(Storage{Log: store, Stable: store, Snapshots: snaps}); err != nil {
-			t.Fatalf("%s: BeginAgain() = %v, want nil", c.name, err)
+		if err := UndoPartialBootstrap(Storage{Log: store, Stable: store, Snapshots: snaps}); err != nil {
+			t.Fatalf("%s: UndoPartialBootstrap() = %v, want nil", c.name, err)
 		}
 		if has, err := raft.HasExistingState(store, store, snaps); err != nil || has != c.hasState {
 			t.Errorf("%s: state %t, %v; want %t", c.name, has, err, c.hasState)
@@ -53,7 +53,7 @@ func TestServerWithDataKeepsItsTerm(t *testing.T) {
 			_, err := snaps.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
 			must(t, err)
 		}
-		must(t, BeginAgain(Storage{Log: store, Stable: store, Snapshots: snaps}))
+		must(t, UndoPartialBootstrap(Storage{Log: store, Stable: store, Snapshots: snaps}))
 		if term, err := store.GetUint64([]byte(KeyTerm)); term != 7 || err != nil {
 			t.Errorf("with %s: got term %d and the error %v, want term 7", data, term, err)
 		}

@@ -15,14 +15,14 @@ import (
 // gets one at a time.
 const maxNotices = 8
 
-// TellCommitted sends the commit index to the followers that have all entries up to
+// SendCommitIndex sends the commit index to the followers that have all entries up to
 // index but do not know yet that they are committed. Raft itself does so only with
 // the next entry or after its CommitTimeout, and readers on a follower wait until
-// then. TellCommitted does not wait for responses.
+// then. SendCommitIndex does not wait for responses.
 //
 // The notice is an ordinary AppendEntries request without entries. It refers to the
 // last entry that the follower acknowledged, so it is safe whenever it arrives.
-func (t Transport) TellCommitted(f *Followers, servers []raft.Server, term, index uint64) {
+func (t Transport) SendCommitIndex(f *Followers, servers []raft.Server, term, index uint64) {
 	for _, s := range servers {
 		limit := 1
 		if t.leadership.follower(term, s.ID).roundTrip.Get() >= pace.MinRoundTrip {

@@ -160,7 +160,7 @@ func TestNoticeCommitsNoMoreThanLeader(t *testing.T) {
 		p := newPair(t, Hooks{Sends: func(uint64, raft.ServerID, raft.ServerAddress) bool { return true }})
 		var f Followers
 		f.Answered("f", entriesRequest(), &raft.AppendEntriesResponse{Success: true})
-		p.leader.TellCommitted(&f, []raft.Server{{ID: "f", Address: "f:1"}, {ID: "silent"}}, 2, 4)
+		p.leader.SendCommitIndex(&f, []raft.Server{{ID: "f", Address: "f:1"}, {ID: "silent"}}, 2, 4)
 		want := &raft.AppendEntriesRequest{RPCHeader: header(), Term: 2, PrevLogEntry: 5, PrevLogTerm: 2, LeaderCommitIndex: 4}
 		if diff := cmp.Diff(want, (<-p.follower.Consumer()).Command); diff != "" {
 			t.Errorf("the notice differs (-want +got):\n%s", diff)

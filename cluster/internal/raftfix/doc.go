@@ -32,7 +32,7 @@
 //     lease ends. See Transport.heartbeat. TestSlowDisksKeepLeader.
 //   - A leader can't step down without a successor. See Transport.Resign. TestResign.
 //   - Followers learn the commit index only with the next entry, or tens of
-//     milliseconds later. See Transport.TellCommitted.
+//     milliseconds later. See Transport.SendCommitIndex.
 //     TestLastCommitReachesFollowers in package cluster.
 //   - A pipeline has a fixed number of messages in flight: too few for a distant
 //     follower, or too many for a slow one. See window.
@@ -64,7 +64,7 @@
 //     TestFollowerAheadOfSnapshotCatchesUp.
 //   - A crash during the installation of a snapshot leaves the old log. See
 //     store.initBase. TestInterruptedInstallationIsCompleted.
-//   - An interrupted bootstrap cannot be repeated. See BeginAgain.
+//   - An interrupted bootstrap cannot be repeated. See UndoPartialBootstrap.
 //     TestInterruptedBootstrapIsReset.
 //   - Raft panics when the log fails. store.abort exits the goroutine instead.
 //     TestCorruptNodeIsRebuilt in package cluster.

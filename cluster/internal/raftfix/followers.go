@@ -24,7 +24,7 @@ type Follower struct {
 	knownCommit   uint64    // the commit index that it has received
 	pendingCommit uint64    // the commit index to send to it
 	sentCommit    uint64    // the commit index of the latest notice, while that is in flight
-	notices       int       // notices in flight; see TellCommitted
+	notices       int       // notices in flight; see SendCommitIndex
 	header        raft.RPCHeader
 }
 

@@ -14,7 +14,7 @@ import (
 func TestUnclearedServerAcceptsNoStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network, cleared := simnet.New(1), make(chan struct{})
-		follower := openTransport(t, listen(network, "f"), Hooks{Seated: cleared})
+		follower := openTransport(t, listen(network, "f"), Hooks{Cleared: cleared})
 		leader := openTransport(t, listen(network, "leader"), Hooks{})
 		go func() {
 			_ = leader.RequestVote("f", "f:1", new(raft.RequestVoteRequest), new(raft.RequestVoteResponse))
@@ -32,7 +32,7 @@ func TestUnclearedServerAcceptsNoStream(t *testing.T) {
 func TestUnclearedServerWinsNoPreVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cleared := make(chan struct{})
-		p := newPair(t, Hooks{Seated: cleared})
+		p := newPair(t, Hooks{Cleared: cleared})
 		go func() {
 			rpc := <-p.follower.Consumer()
 			rpc.Respond(&raft.RequestPreVoteResponse{Term: 2, Granted: true}, nil)

@@ -78,11 +78,11 @@ func start(c *raft.Config, machine raft.FSM, s *store, snaps raft.SnapshotStore,
 	return o.raft, nil
 }
 
-// BeginAgain undoes a bootstrap that was interrupted between its two writes. The
+// UndoPartialBootstrap undoes a bootstrap that was interrupted between its two writes. The
 // library sets the term and then writes the configuration, and will not bootstrap
 // if it finds a term. Resetting the term is safe, because a server with no entry,
 // no snapshot and no vote has promised nothing.
-func BeginAgain(storage Storage) error {
+func UndoPartialBootstrap(storage Storage) error {
 	last, err := storage.Log.LastIndex()
 	if err != nil || last > 0 {
 		return err

@@ -47,7 +47,7 @@ type Transport struct {
 
 	failover   *failover
 	leadership *leadership
-	notices    *raft.NetworkTransport // see TellCommitted
+	notices    *raft.NetworkTransport // see SendCommitIndex
 }
 
 // Hooks connect a Transport to its node.
@@ -59,11 +59,11 @@ type Hooks struct {
 	// configured at addr.
 	Sends   func(term uint64, id raft.ServerID, addr raft.ServerAddress) bool
 	Stopped <-chan struct{}
-	// Seated is closed once this server may vote and accept entries. Until then, it
+	// Cleared is closed once this server may vote and accept entries. Until then, it
 	// accepts no streams and wins no election. If it is nil, there is no such wait.
-	Seated <-chan struct{}
-	// Place returns a server's actual address, given its configured one. Optional.
-	Place func(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress
+	Cleared <-chan struct{}
+	// AddressOf returns a server's actual address, given its configured one. Optional.
+	AddressOf func(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress
 	// HandOver is the timeout for a follower to acknowledge a leadership transfer.
 	// If it is zero, the transport's general timeout applies.
 	HandOver time.Duration
@@ -79,8 +79,8 @@ type Hooks struct {
 
 // address returns a server's actual address.
 func (h Hooks) address(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
-	if h.Place != nil {
-		return h.Place(id, configured)
+	if h.AddressOf != nil {
+		return h.AddressOf(id, configured)
 	}
 	return configured
 }
@@ -95,11 +95,11 @@ func (h Hooks) follows(term uint64, id raft.ServerID, configured raft.ServerAddr
 }
 
 func (h Hooks) isCleared() bool {
-	if h.Seated == nil {
+	if h.Cleared == nil {
 		return true
 	}
 	select {
-	case <-h.Seated:
+	case <-h.Cleared:
 		return true
 	default:
 		return false
@@ -123,10 +123,10 @@ const maxIdleConnsPerPeer = 3
 func NewTransport(n peer.Network, timeout time.Duration, log hclog.Logger, h Hooks) Transport {
 	log = Quiet(log.Named("transport"), h.Stopped)
 	stream, mux := n.Raft(), (*peerMux)(nil)
-	if h.Seated != nil {
-		stream = &gatedLayer{StreamLayer: stream, cleared: h.Seated, closed: make(chan struct{})}
+	if h.Cleared != nil {
+		stream = &gatedLayer{StreamLayer: stream, cleared: h.Cleared, closed: make(chan struct{})}
 	}
-	if peer.AreNamed(n) {
+	if peer.AuthenticatesPeers(n) {
 		mux = newPeerMux(stream, timeout, log)
 		stream = mux
 	}

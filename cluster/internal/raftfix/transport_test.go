@@ -221,7 +221,7 @@ func TestFailedSendIsReportedForItsTerm(t *testing.T) {
 // If all members have moved, no leader can update their addresses before an election.
 func TestVoteRequestReachesMovedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, Hooks{Place: func(raft.ServerID, raft.ServerAddress) raft.ServerAddress { return "f:1" }})
+		p := newPair(t, Hooks{AddressOf: func(raft.ServerID, raft.ServerAddress) raft.ServerAddress { return "f:1" }})
 		result := inBackground(func() error {
 			return p.leader.RequestVote("f", "old:1", new(raft.RequestVoteRequest), new(raft.RequestVoteResponse))
 		})

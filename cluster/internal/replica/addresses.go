@@ -47,13 +47,13 @@ func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAdd
 	return addr != configured
 }
 
-// Place returns the actual address of a server in the configuration.
-func (r *Replica) Place(s raft.Server) raft.ServerAddress {
+// AddressOf returns the actual address of a server in the configuration.
+func (r *Replica) AddressOf(s raft.Server) raft.ServerAddress {
 	return r.addresses.resolve(s.ID, s.Address)
 }
 
-// Found records that s was found at addr, and reports whether that is a new address
+// RecordAddress records that s was found at addr, and reports whether that is a new address
 // other than its configured one.
-func (r *Replica) Found(s raft.Server, addr string) bool {
+func (r *Replica) RecordAddress(s raft.Server, addr string) bool {
 	return r.addresses.set(s.ID, s.Address, raft.ServerAddress(addr))
 }

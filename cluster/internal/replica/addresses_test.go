@@ -13,24 +13,24 @@ func TestFoundReportsOnlyOtherAddresses(t *testing.T) {
 		addr string
 		want bool
 	}{{"usual:1", false}, {"other:1", true}, {"other:1", false}, {"usual:1", false}} {
-		if got := r.Found(s, step.addr); got != step.want || string(r.Place(s)) != step.addr {
-			t.Errorf("step %d: got %t and the address %s, want %t and %s", i, got, r.Place(s), step.want, step.addr)
+		if got := r.RecordAddress(s, step.addr); got != step.want || string(r.AddressOf(s)) != step.addr {
+			t.Errorf("step %d: got %t and the address %s, want %t and %s", i, got, r.AddressOf(s), step.want, step.addr)
 		}
 	}
 }
 
 func TestFoundAddressLastsUntilConfigurationChanges(t *testing.T) {
 	r := &Replica{}
-	r.Found(raft.Server{ID: "a", Address: "old:1"}, "found:1")
-	r.Found(raft.Server{ID: "b", Address: "old:2"}, "found:2")
+	r.RecordAddress(raft.Server{ID: "a", Address: "old:1"}, "found:1")
+	r.RecordAddress(raft.Server{ID: "b", Address: "old:2"}, "found:2")
 	for s, want := range map[raft.Server]raft.ServerAddress{
 		{ID: "a", Address: "old:1"}: "found:1",
 		{ID: "b", Address: "old:2"}: "found:2",
 		{ID: "b", Address: "new:2"}: "new:2",
 		{ID: "c", Address: "old:1"}: "old:1",
 	} {
-		if got := r.Place(s); got != want {
-			t.Errorf("Place(%v) = %s, want %s", s, got, want)
+		if got := r.AddressOf(s); got != want {
+			t.Errorf("AddressOf(%v) = %s, want %s", s, got, want)
 		}
 	}
 }

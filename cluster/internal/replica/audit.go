@@ -89,8 +89,8 @@ const (
 	maxAuditRequestBytes = 256
 )
 
-// NoteRequest audits a request to this node that does not appear in the Raft log.
-func (r *Replica) NoteRequest(o fsm.Origin, what, outcome string) {
+// AuditRequest audits a request to this node that does not appear in the Raft log.
+func (r *Replica) AuditRequest(o fsm.Origin, what, outcome string) {
 	if r.audit == nil || !r.auditLimiter.Allow() {
 		return
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/treenode/treenode/internal/signal"
 )
 
-// CommitRest is how long a leader waits for another entry to carry the commit index
+// CommitIndexDelay is how long a leader waits for another entry to carry the commit index
 // to the followers, before it sends the index on its own. It is longer than a busy
 // client takes to send its next request.
-const CommitRest = 4 * time.Millisecond
+const CommitIndexDelay = 4 * time.Millisecond
 
 // notifyCommits sends the commit index to the followers promptly, until ctx is
 // canceled at the end of the term. Otherwise readers and watchers on a follower
@@ -23,7 +23,7 @@ func (r *Replica) notifyCommits(ctx context.Context, term uint64) {
 	for {
 		select {
 		case <-r.committed:
-			delay.Reset(CommitRest)
+			delay.Reset(CommitIndexDelay)
 			select {
 			case <-delay.C:
 				if r.raft.LastIndex() > r.raft.CommitIndex() {
@@ -38,7 +38,7 @@ func (r *Replica) notifyCommits(ctx context.Context, term uint64) {
 			return
 		}
 		if servers, err := r.Configured(); err == nil {
-			r.transport.TellCommitted(&r.followers, servers, term, r.raft.CommitIndex())
+			r.transport.SendCommitIndex(&r.followers, servers, term, r.raft.CommitIndex())
 		}
 	}
 }

@@ -26,7 +26,7 @@ type Timing struct {
 	// Lease is how long a leader stays in office without contact with a majority.
 	Heartbeat, Election, Lease time.Duration
 	// Commit is how often a leader repeats the commit index to idle followers. The
-	// first notification is sent sooner; see CommitRest.
+	// first notification is sent sooner; see CommitIndexDelay.
 	Commit time.Duration
 	// Stall limits one call to the log store. A leader whose disk hangs stays
 	// leader for that long before an election starts. So does one that serves badly.

@@ -78,7 +78,7 @@ func TestMovedMemberIsReached(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
 		moved := startServer(t, leader.network, "b")
 		must(t, leader.AddNonvoter(moved.id, "old"))
-		leader.Found(raft.Server{ID: moved.self().ID, Address: "old"}, "b")
+		leader.RecordAddress(raft.Server{ID: moved.self().ID, Address: "old"}, "b")
 		moved.awaitIndex(leader.write())
 		if got := leader.MemberAt("b"); got != "b" {
 			t.Errorf("MemberAt() of the new address = %q, want b", got)

@@ -26,9 +26,9 @@ type fsmAdapter struct{ r *Replica }
 type Applied struct {
 	Index, Term uint64
 	Results     []fsm.Result
-	// Began and Ended are when the entry was applied. It was committed just before
-	// Began.
-	Began, Ended time.Time
+	// Started and Ended are when the entry was applied. It was committed just before
+	// Started.
+	Started, Ended time.Time
 
 	err error // a *fsm.Halt
 }
@@ -109,7 +109,7 @@ func (a fsmAdapter) Restore(r io.ReadCloser) error {
 	return errors.Join(err, r.Close())
 }
 
-// runAsync is a tree.Beside that runs task in a new goroutine.
+// runAsync is a tree.TaskRunner that runs task in a new goroutine.
 func runAsync(task func()) (wait func()) {
 	done := make(chan struct{})
 	go func() {

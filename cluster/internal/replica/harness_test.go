@@ -103,7 +103,7 @@ func (s *testServer) start() error {
 		Applied:     func(index uint64, _ []byte) { s.lastHooked.Store(index) },
 		Restored:    func() { s.restores.Add(1) },
 		Lead:        func(ctx context.Context) { s.terms <- ctx },
-		Seated:      s.seated,
+		Cleared:     s.seated,
 		ShortOfDisk: s.shortOfDisk.Load,
 	})
 }

@@ -134,6 +134,6 @@ func (r *Replica) mayVote() bool {
 	case <-r.stopped:
 		return false
 	}
-	return signal.Closed(r.hooks.Seated) && (r.owner.Identity().PledgedTo != "" ||
+	return signal.Closed(r.hooks.Cleared) && (r.owner.Identity().PledgedTo != "" ||
 		slices.ContainsFunc(r.raft.GetConfiguration().Configuration().Servers, r.IsSelf))
 }

@@ -60,8 +60,8 @@ type Hooks struct {
 	// context is canceled when leadership ends. Lead must commit the term's first
 	// entry and then call Confirm.
 	Lead func(context.Context)
-	// Seated is closed once this server may vote and accept entries.
-	Seated <-chan struct{}
+	// Cleared is closed once this server may vote and accept entries.
+	Cleared <-chan struct{}
 	// Flush and Follows are as in raftfix.Hooks.
 	Flush   func() time.Duration
 	Follows func(term uint64, s raft.Server) bool
@@ -80,7 +80,7 @@ type Replica struct {
 
 	machine *fsm.Machine
 	audit   auditLog // nil if auditing is off
-	// auditLimiter limits the rate of NoteRequest.
+	// auditLimiter limits the rate of AuditRequest.
 	auditLimiter *rate.Limiter
 	feed         *feed.Feed
 	raft         *probedRaft
@@ -151,9 +151,9 @@ func (r *Replica) Open() (hasLog bool, err error) {
 	dir := r.config.DataDir
 	path, engine, err := datadir.LogAt(dir, r.config.RaftLog)
 	if err != nil {
-		return false, errs.OfDirectory(err)
+		return false, errs.WrapDirectoryError(err)
 	}
-	if err := datadir.CheckLogIsThere(path, engine, r.owner.Identity()); err != nil {
+	if err := datadir.CheckLogExists(path, engine, r.owner.Identity()); err != nil {
 		return false, errs.New(errs.Invalid, err, "data directory %s", dir)
 	}
 	r.store, err = logstore.Open(path, logstore.Options{
@@ -169,7 +169,7 @@ func (r *Replica) Open() (hasLog bool, err error) {
 	}
 	r.snapshots, err = snapstore.Open(dir, r.log.Named("snapshot"), r.config.Keys, r.Stop)
 	if err == nil {
-		err = r.snapshots.Cover(r.store)
+		err = r.snapshots.CheckNoGap(r.store)
 	}
 	if err != nil {
 		return false, errs.New(errs.Invalid, err, "data directory %s", dir)
@@ -178,7 +178,7 @@ func (r *Replica) Open() (hasLog bool, err error) {
 		return false, err
 	}
 	r.ahead = logstore.NewAhead(newLogCache(r.store), r.leadsOtherVoters)
-	if err := raftfix.BeginAgain(raftfix.Storage{Log: r.store, Stable: r.store, Snapshots: r.snapshots}); err != nil {
+	if err := raftfix.UndoPartialBootstrap(raftfix.Storage{Log: r.store, Stable: r.store, Snapshots: r.snapshots}); err != nil {
 		return false, errs.New(errs.Invalid, err, "data directory %s", dir)
 	}
 	hasLog, err = raft.HasExistingState(r.store, r.store, r.snapshots)
@@ -200,7 +200,7 @@ func (r *Replica) Start(hooks Hooks) error {
 	// The log and snapshot stores report corruption to the node themselves.
 	storage := raftfix.Storage{Log: r.ahead, Stable: r.store, Snapshots: r.snapshots, Failed: r.Stop, MayVote: r.mayVote}
 	r.transport = raftfix.NewTransport(r.config.Network, r.config.Timing.Stall, r.log, raftfix.Hooks{
-		Written: r.ahead.Written, Sends: r.replicatesTo, Stopped: r.stopped, Seated: hooks.Seated, Place: r.addresses.resolve, Answered: r.observeResponse,
+		Written: r.ahead.Written, Sends: r.replicatesTo, Stopped: r.stopped, Cleared: hooks.Cleared, AddressOf: r.addresses.resolve, Answered: r.observeResponse,
 		HandOver: r.config.Timing.Election, Flush: hooks.Flush, Follows: hooks.Follows,
 	})
 	// Raft closes the transport only after a successful start and shutdown, and it
@@ -236,7 +236,7 @@ func (r *Replica) openFailure(err error) error {
 		err = cause
 	}
 	code := errs.Invalid
-	if datadir.DamageIn(err) == nil && errors.Is(err, raftfix.ErrNoStart) {
+	if datadir.AsCorruption(err) == nil && errors.Is(err, raftfix.ErrNoStart) {
 		code = errs.Internal
 	}
 	return errs.New(code, err, "data directory %s", r.config.DataDir)

@@ -113,13 +113,13 @@ func (r *Replica) NewestTime() tree.Time {
 // RemembersNow is like Remembers, for a running node. It returns when the node
 // stops, even if the log has failed with a lock held; otherwise the node could not
 // shut down.
-func (r *Replica) RemembersNow(c *witness.Claim) error {
+func (r *Replica) RemembersNow(c *witness.Report) error {
 	type outcome struct {
-		claim witness.Claim
+		claim witness.Report
 		err   error
 	}
 	read := make(chan outcome, 1)
-	go func(claim witness.Claim) {
+	go func(claim witness.Report) {
 		err := r.Remembers(&claim)
 		read <- outcome{claim, err}
 	}(*c)
@@ -133,7 +133,7 @@ func (r *Replica) RemembersNow(c *witness.Claim) error {
 }
 
 // Remembers fills in the term and last entry of c from this server's disk.
-func (r *Replica) Remembers(c *witness.Claim) (err error) {
+func (r *Replica) Remembers(c *witness.Report) (err error) {
 	c.Term, err = r.store.GetUint64([]byte(raftfix.KeyTerm))
 	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return err

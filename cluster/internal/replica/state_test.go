@@ -112,9 +112,9 @@ func TestRemembersEndOfLogOrSnapshot(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
 		check := func(name string, index uint64) {
 			t.Helper()
-			var got witness.Claim
+			var got witness.Report
 			must(t, leader.RemembersNow(&got))
-			if want := (witness.Claim{Term: leader.CurrentTerm(), LastTerm: leader.CurrentTerm(), LastIndex: index}); got != want {
+			if want := (witness.Report{Term: leader.CurrentTerm(), LastTerm: leader.CurrentTerm(), LastIndex: index}); got != want {
 				t.Errorf("with %s: got %+v, want %+v", name, got, want)
 			}
 		}
@@ -187,7 +187,7 @@ func TestConfirmedLeaderAnnouncesOnlyCommittedEntries(t *testing.T) {
 		leader.Append(fsm.EncodeBatch(entryTime, nil))
 		synctest.Wait()
 		leader.AwaitCommits()
-		time.Sleep(2 * CommitRest)
+		time.Sleep(2 * CommitIndexDelay)
 		if got := c.View().Index; got != want {
 			t.Errorf("the non-voter has applied index %d, want %d", got, want)
 		}
@@ -199,9 +199,9 @@ func TestConfirmedLeaderAnnouncesOnlyCommittedEntries(t *testing.T) {
 
 func TestNewServerRemembersNothing(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
-		got := witness.Claim{Term: 3, LastTerm: 3, LastIndex: 9}
+		got := witness.Report{Term: 3, LastTerm: 3, LastIndex: 9}
 		must(t, startServer(t, leader.network, "b").Remembers(&got))
-		if got != (witness.Claim{}) {
+		if got != (witness.Report{}) {
 			t.Errorf("got %+v, want no term and no entry", got)
 		}
 	})

@@ -29,7 +29,7 @@ func (r *Replica) Stop(cause error) {
 		if err := r.config.Network.Close(); err != nil {
 			r.log.Warn("cannot close the peer port", "error", err)
 		}
-		if d := datadir.DamageIn(cause); d != nil {
+		if d := datadir.AsCorruption(cause); d != nil {
 			if err := datadir.LeaveMark(r.config.DataDir, d); err != nil {
 				r.log.Warn("cannot mark the data directory as damaged for the next start", "error", err)
 			}

@@ -23,7 +23,7 @@ func (r *Round) aboveDuration(c *Claim) *tree.Error {
 	if MayShorten(c.choice) {
 		return nil
 	}
-	return r.base.BeyondDuration(c.user, c.choice.For)
+	return r.base.CheckDurationLimit(c.user, c.choice.For)
 }
 
 // passOver rejects entries of one group that exceed a limit by themselves, except the accepted jobs. Accepted jobs wait

@@ -149,7 +149,7 @@ func (pl *plan) firstInCrowds(s *tree.State, endOf func(tree.Consumer) tree.Time
 			continue
 		}
 		helps := func(c tree.Consumer) bool {
-			return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return p.canUse(a) && !service.Out(a.Provider) })
+			return slices.ContainsFunc(c.Allocations(), func(a tree.Allocation) bool { return p.canUse(a) && !service.IsOut(a.Provider) })
 		}
 		found := firstToEnd(s, p.class, p.crowd.size, helps, func(id tree.UUID, _ tree.Hold) tree.Time {
 			if c, exists := s.FindConsumer(id); exists {

@@ -56,7 +56,7 @@ func (k *poolChecker) isFull(p *parking) (hasClaims bool) {
 	for _, member := range k.members {
 		for _, class := range p.classes {
 			free, capacity, _ := member.FreeOf(class)
-			if free > 0 && !k.state.Service().Out(member) {
+			if free > 0 && !k.state.Service().IsOut(member) {
 				return false
 			}
 			hasClaims = hasClaims || free < capacity

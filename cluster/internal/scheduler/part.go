@@ -62,7 +62,7 @@ type Amount struct {
 func (p *part) supply(s *tree.State) []int64 {
 	service, free := s.Service(), make([]int64, len(p.usable))
 	for i, id := range p.usable {
-		if provider, ok := s.Find(tree.ByUUID(id)); ok && !service.Out(provider) {
+		if provider, ok := s.Find(tree.ByUUID(id)); ok && !service.IsOut(provider) {
 			inventory, _ := provider.Inventory(p.class)
 			free[i] = inventory.Capacity() - inventory.Used
 		}
@@ -120,7 +120,7 @@ func (p *part) roomAt(s *tree.State, enough func(supply []int64) bool, endOf fun
 	service := s.Service()
 	for i, id := range p.usable {
 		provider, ok := s.Find(tree.ByUUID(id))
-		if !ok || service.Out(provider) {
+		if !ok || service.IsOut(provider) {
 			continue
 		}
 		for _, c := range p.claimsOn(s, provider) {

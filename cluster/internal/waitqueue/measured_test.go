@@ -11,7 +11,7 @@ import (
 func TestSinglePassOfAgentEndsRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ann, _ := line(t, 4, 1)
-		ann.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}}}})
+		ann.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{2}}}})
 		holder.release()
 		ann.want(true, "after the release")
 		if err := ann.queue.Measured(t.Context(), []tree.UUID{ann.refuse()}); err != nil {

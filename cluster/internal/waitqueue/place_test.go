@@ -48,7 +48,7 @@ func newRigAt(t *testing.T, level int) *rig {
 	r.view.Store(m.View().WithoutQueueMark()) // without a log, each new leader pauses
 	r.elect()
 	r.apply(tree.CreateProvider{UUID: tree.UUID{2}, Name: "host"}, tree.ChangeTraits{Provider: tree.ByName("host"), Traits: []string{"COMPUTE_NODE"}},
-		tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Every: 20}}})
+		tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{2}, Every: 20}}})
 	for i := range 4 {
 		r.apply(tree.CreateProvider{UUID: gpuUUID(i), Name: fmt.Sprint("gpu", i), Parent: tree.ByName("host")},
 			tree.SetInventories{Provider: tree.ByUUID(gpuUUID(i)), Inventories: []tree.InventoryOf{{Class: "PGPU", Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}}})
@@ -335,7 +335,7 @@ func TestMeasurementDoesNotEndNewRefusal(t *testing.T) {
 	for _, every := range []uint32{1, 5, 6, 60} {
 		synctest.Test(t, func(t *testing.T) {
 			holder, ann, _ := line(t, 4, 1)
-			ann.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{2}, Every: every}}})
+			ann.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{2}, Every: every}}})
 			holder.release()
 			ann.want(true, "after the release")
 			device := ann.refuse()

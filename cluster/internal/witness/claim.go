@@ -5,9 +5,8 @@ import (
 	"fmt"
 )
 
-// Claim is a server's report of its own durable state. It is unrelated to resource
-// claims.
-type Claim struct {
+// Report is what a server says of its own durable state.
+type Report struct {
 	// Server is the server's Raft ID.
 	Server string `json:"server"`
 	// Starts counts the starts on this directory, including the current one. Nonce
@@ -29,7 +28,7 @@ type Claim struct {
 // Forgotten is the error for a rollback: a server reported less than it had
 // reported earlier.
 type Forgotten struct {
-	Known, Claimed Claim
+	Known, Claimed Report
 }
 
 // Error implements error.
@@ -45,7 +44,7 @@ func (f *Forgotten) Error() string {
 // unless it shows a rollback. A log may shrink only if a later term replaces its
 // tail. That includes the current term, until the log has an entry of it: a crash
 // may come between the truncation and the append.
-func Compare(known, claimed Claim) *Forgotten {
+func Compare(known, claimed Report) *Forgotten {
 	mayBeTruncated := claimed.Term > known.LastTerm
 	switch {
 	case !known.sameStart(claimed) && claimed.Starts <= known.Starts,
@@ -57,4 +56,6 @@ func Compare(known, claimed Claim) *Forgotten {
 }
 
 // sameStart reports whether both reports come from the same start of the server.
-func (c Claim) sameStart(other Claim) bool { return c.Starts == other.Starts && c.Nonce == other.Nonce }
+func (c Report) sameStart(other Report) bool {
+	return c.Starts == other.Starts && c.Nonce == other.Nonce
+}

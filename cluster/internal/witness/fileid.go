@@ -19,9 +19,9 @@ type Trace struct {
 	Born  int64  `json:"born,omitempty"`
 }
 
-// Look returns the identities of the named files in dir; "." is dir itself. Missing
+// FileIdentities returns the identities of the named files in dir; "." is dir itself. Missing
 // files are omitted.
-func Look(dir string, names ...string) (Traces, error) {
+func FileIdentities(dir string, names ...string) (Traces, error) {
 	all := Traces{}
 	for _, name := range names {
 		t, err := statTrace(filepath.Join(dir, name))

@@ -8,7 +8,7 @@ import (
 
 func TestJSONGolden(t *testing.T) {
 	jsontest.Golden(t, "testdata/json.golden", map[string]any{
-		"claim": Claim{},
+		"claim": Report{},
 		"trace": Trace{},
 	})
 }

@@ -11,35 +11,35 @@ import (
 // empty and does not persist anything.
 type Records struct {
 	// Save durably replaces the stored reports.
-	Save func([]Claim) error
+	Save func([]Report) error
 
 	mu    sync.Mutex
-	known map[string]Claim // by Raft ID
-	dirty bool             // known has unsaved changes
+	known map[string]Report // by Raft ID
+	dirty bool              // known has unsaved changes
 }
 
 // Load initializes the records from previously saved reports.
-func (r *Records) Load(saved []Claim) {
+func (r *Records) Load(saved []Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.known = make(map[string]Claim, len(saved))
+	r.known = make(map[string]Report, len(saved))
 	for _, c := range saved {
 		r.known[c.Server] = c
 	}
 }
 
 // Of returns the latest report of a server.
-func (r *Records) Of(server string) (Claim, bool) {
+func (r *Records) Of(server string) (Report, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c, ok := r.known[server]
 	return c, ok
 }
 
-// Tell records a server's report, or returns a *Forgotten if the report shows a
-// rollback. A new start is saved before Tell returns; later progress of the log is
-// saved by Keep.
-func (r *Records) Tell(c Claim) (*Forgotten, error) {
+// Record stores a server's report, or returns a *Forgotten if the report shows a
+// rollback. A new start is saved before Record returns; later progress of the log is
+// saved by Retain.
+func (r *Records) Record(c Report) (*Forgotten, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known, ok := r.known[c.Server]
@@ -52,7 +52,7 @@ func (r *Records) Tell(c Claim) (*Forgotten, error) {
 		return nil, nil
 	}
 	if r.known == nil {
-		r.known = map[string]Claim{}
+		r.known = map[string]Report{}
 	}
 	r.known[c.Server], r.dirty = c, true
 	if ok && known.sameStart(c) {
@@ -68,13 +68,13 @@ func (r *Records) Tell(c Claim) (*Forgotten, error) {
 	return nil, err
 }
 
-// Keep drops servers that are not in members, and saves the records if they have
+// Retain drops servers that are not in members, and saves the records if they have
 // changed.
-func (r *Records) Keep(members []string) error {
+func (r *Records) Retain(members []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := len(r.known)
-	maps.DeleteFunc(r.known, func(server string, _ Claim) bool { return !slices.Contains(members, server) })
+	maps.DeleteFunc(r.known, func(server string, _ Report) bool { return !slices.Contains(members, server) })
 	if !r.dirty && len(r.known) == before {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (r *Records) Keep(members []string) error {
 func (r *Records) save() error {
 	var err error
 	if r.Save != nil {
-		err = r.Save(slices.SortedFunc(maps.Values(r.known), func(a, b Claim) int { return strings.Compare(a.Server, b.Server) }))
+		err = r.Save(slices.SortedFunc(maps.Values(r.known), func(a, b Report) int { return strings.Compare(a.Server, b.Server) }))
 	}
 	r.dirty = err != nil
 	return err

@@ -12,26 +12,26 @@ import (
 )
 
 func TestCompare(t *testing.T) {
-	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 7, LastIndex: 100}
-	with := func(change func(*Claim)) Claim {
+	known := Report{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 7, LastIndex: 100}
+	with := func(change func(*Report)) Report {
 		c := known
 		c.Starts, c.Nonce = 4, "y"
 		change(&c)
 		return c
 	}
 	for name, c := range map[string]struct {
-		claimed Claim
+		claimed Report
 		forgot  bool
 	}{
-		"started again":                 {with(func(*Claim) {}), false},
-		"its log has grown":             {with(func(c *Claim) { c.LastIndex = 101 }), false},
-		"a later term replaced its end": {with(func(c *Claim) { c.Term, c.LastTerm, c.LastIndex = 8, 8, 90 }), false},
+		"started again":                 {with(func(*Report) {}), false},
+		"its log has grown":             {with(func(c *Report) { c.LastIndex = 101 }), false},
+		"a later term replaced its end": {with(func(c *Report) { c.Term, c.LastTerm, c.LastIndex = 8, 8, 90 }), false},
 		"told again":                    {known, false},
-		"an earlier start":              {with(func(c *Claim) { c.Starts = 3 }), true},
-		"an earlier term":               {with(func(c *Claim) { c.Term = 6 }), true},
-		"a shorter log":                 {with(func(c *Claim) { c.LastIndex = 99 }), true},
-		"an older end":                  {with(func(c *Claim) { c.LastTerm, c.LastIndex = 5, 200 }), true},
-		"put back while it ran":         {with(func(c *Claim) { c.Starts, c.Nonce, c.LastIndex = 3, "x", 99 }), true},
+		"an earlier start":              {with(func(c *Report) { c.Starts = 3 }), true},
+		"an earlier term":               {with(func(c *Report) { c.Term = 6 }), true},
+		"a shorter log":                 {with(func(c *Report) { c.LastIndex = 99 }), true},
+		"an older end":                  {with(func(c *Report) { c.LastTerm, c.LastIndex = 5, 200 }), true},
+		"put back while it ran":         {with(func(c *Report) { c.Starts, c.Nonce, c.LastIndex = 3, "x", 99 }), true},
 	} {
 		if got := Compare(known, c.claimed); (got != nil) != c.forgot {
 			t.Errorf("%s: %v, want forgotten %t", name, got, c.forgot)
@@ -41,39 +41,39 @@ func TestCompare(t *testing.T) {
 
 // A follower learns of a term, reports it, and stops after that term's leader has truncated its log.
 func TestTruncationIsNoRollback(t *testing.T) {
-	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 6, LastIndex: 100}
-	claimed := Claim{Server: "n1@a", Starts: 4, Nonce: "y", Term: 7, LastTerm: 6, LastIndex: 99}
+	known := Report{Server: "n1@a", Starts: 3, Nonce: "x", Term: 7, LastTerm: 6, LastIndex: 100}
+	claimed := Report{Server: "n1@a", Starts: 4, Nonce: "y", Term: 7, LastTerm: 6, LastIndex: 99}
 	if got := Compare(known, claimed); got != nil {
 		t.Errorf("Compare() = %v, want nil", got)
 	}
 }
 
 func TestRecords(t *testing.T) {
-	var stored []Claim
+	var stored []Report
 	saves, fails := 0, false
-	r := &Records{Save: func(all []Claim) error {
+	r := &Records{Save: func(all []Report) error {
 		if fails {
 			return errors.New("the disk is full")
 		}
 		saves, stored = saves+1, slices.Clone(all)
 		return nil
 	}}
-	report := func(c Claim, rolledBack bool, saved int) {
+	report := func(c Report, rolledBack bool, saved int) {
 		t.Helper()
-		forgotten, err := r.Tell(c)
+		forgotten, err := r.Record(c)
 		if err != nil || (forgotten != nil) != rolledBack || saves != saved {
 			t.Fatalf("told %+v: %v, %v, saved %d times, want %d", c, forgotten, err, saves, saved)
 		}
 	}
-	first := Claim{Server: "n1@a", Starts: 1, Nonce: "x", Term: 1, LastTerm: 1, LastIndex: 5}
+	first := Report{Server: "n1@a", Starts: 1, Nonce: "x", Term: 1, LastTerm: 1, LastIndex: 5}
 	report(first, false, 1) // a new start is saved immediately
 	later := first
 	later.LastIndex = 50
 	report(later, false, 1)
-	if err := r.Keep([]string{"n1@a"}); err != nil || saves != 2 || stored[0] != later {
+	if err := r.Retain([]string{"n1@a"}); err != nil || saves != 2 || stored[0] != later {
 		t.Fatalf("kept %+v, saved %d times: %v", stored, saves, err)
 	}
-	if err := r.Keep([]string{"n1@a"}); err != nil || saves != 2 {
+	if err := r.Retain([]string{"n1@a"}); err != nil || saves != 2 {
 		t.Fatalf("nothing new was saved again: %d, %v", saves, err)
 	}
 	// The records survive a restart.
@@ -88,12 +88,12 @@ func TestRecords(t *testing.T) {
 	fails = true
 	again := old
 	again.Starts, again.Nonce = 3, "z"
-	if _, err := r.Tell(again); err == nil {
+	if _, err := r.Record(again); err == nil {
 		t.Fatal("a start that could not be written down was let in")
 	}
 	fails = false
 	report(again, false, 4) // the retry saves it
-	if err := r.Keep(nil); err != nil || len(stored) != 0 {
+	if err := r.Retain(nil); err != nil || len(stored) != 0 {
 		t.Fatalf("a server that is no member is remembered: %+v, %v", stored, err)
 	}
 }
@@ -111,7 +111,7 @@ func TestTraces(t *testing.T) {
 	}
 	traces := func(dir string) Traces {
 		t.Helper()
-		now, err := Look(dir, ".", "log", "not there")
+		now, err := FileIdentities(dir, ".", "log", "not there")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,11 +153,11 @@ func TestTraces(t *testing.T) {
 
 // A report that is rejected or cannot be saved must not erase the evidence against an older copy.
 func TestFailedReportKeepsRecord(t *testing.T) {
-	known := Claim{Server: "n1@a", Starts: 3, Nonce: "x"}
-	r := &Records{Save: func([]Claim) error { return errors.New("the disk is full") }}
-	r.Load([]Claim{known})
+	known := Report{Server: "n1@a", Starts: 3, Nonce: "x"}
+	r := &Records{Save: func([]Report) error { return errors.New("the disk is full") }}
+	r.Load([]Report{known})
 	for _, starts := range []uint64{2, 4} {
-		if rollback, err := r.Tell(Claim{Server: "n1@a", Starts: starts, Nonce: "y"}); rollback == nil && err == nil {
+		if rollback, err := r.Record(Report{Server: "n1@a", Starts: starts, Nonce: "y"}); rollback == nil && err == nil {
 			t.Errorf("start %d was accepted, want a rollback or an error", starts)
 		}
 		if got, _ := r.Of("n1@a"); got != known {

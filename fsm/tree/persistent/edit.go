@@ -9,21 +9,21 @@ type Edit struct {
 	version uint64 // tags the deltas that the edit writes; 0 if it writes none
 }
 
-// Line is a position in a linear history of versions. It may be copied, but only
+// Lineage is a position in a linear history of versions. It may be copied, but only
 // the first copy to call Next continues the history.
-type Line struct {
+type Lineage struct {
 	newest  *atomic.Uint64
 	version uint64
 }
 
-// NewLine starts a history.
-func NewLine() Line { return Line{newest: &atomic.Uint64{}} }
+// NewLineage starts a history.
+func NewLineage() Lineage { return Lineage{newest: &atomic.Uint64{}} }
 
 // Next returns the Edit for the next version, which writes deltas to Ledgers. Its
 // writes must not be discarded, or later versions would read the deltas of an
 // abandoned one. If another copy of l has already advanced, Next returns an Edit
 // that writes no deltas.
-func (l *Line) Next() *Edit {
+func (l *Lineage) Next() *Edit {
 	if !l.newest.CompareAndSwap(l.version, l.version+1) {
 		return &Edit{}
 	}

@@ -57,10 +57,10 @@ func TestLedgerVersions(t *testing.T) {
 	for _, keys := range []int{5, 200, 3000, 30_000} {
 		type version struct {
 			l    Ledger[int, int]
-			line Line
+			line Lineage
 			want map[int]int
 		}
-		versions := []version{{newLedger(), NewLine(), map[int]int{}}}
+		versions := []version{{newLedger(), NewLineage(), map[int]int{}}}
 		next := 0
 		for range 150 {
 			from := versions[len(versions)-1]
@@ -107,7 +107,7 @@ func TestLedgerVersions(t *testing.T) {
 
 // Readers see a consistent version while deltas are appended.
 func TestLedgerConcurrentReaders(t *testing.T) {
-	l, line := newLedger(), NewLine()
+	l, line := newLedger(), NewLineage()
 	e := line.Next()
 	const n = 2000
 	for i := range n {
@@ -139,7 +139,7 @@ func TestLedgerConcurrentReaders(t *testing.T) {
 
 // Only one successor of a version may write deltas.
 func TestLineHasOneSuccessor(t *testing.T) {
-	line := NewLine()
+	line := NewLineage()
 	other := line
 	if e := line.Next(); e.version != 1 {
 		t.Errorf("the first version is %d", e.version)
@@ -154,7 +154,7 @@ func TestLineHasOneSuccessor(t *testing.T) {
 
 // Most writes copy nothing, and sequential keys fill the pages.
 func TestLedgerDeltas(t *testing.T) {
-	l, line := newLedger(), NewLine()
+	l, line := newLedger(), NewLineage()
 	const n = 200 * maxPageItems
 	for i := range n {
 		l.Add(line.Next(), i, i)
@@ -188,7 +188,7 @@ func TestLedgerLoader(t *testing.T) {
 			loader.Add(2*i, i)
 			want[2*i] = i
 		}
-		l, line := loader.Ledger(searchInt, searchInt), NewLine()
+		l, line := loader.Ledger(searchInt, searchInt), NewLineage()
 		checkLedger(t, &l, want, r)
 		loaded, loadedWant, e := l, maps.Clone(want), line.Next()
 		for range n {

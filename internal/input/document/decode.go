@@ -207,7 +207,7 @@ func (v Value) decodeScalar(dst reflect.Value) error {
 	case reflect.Bool:
 		return parseAndSet(v, dst, input.Bool, text, dst.SetBool)
 	case reflect.Int, reflect.Int64:
-		return parseAndSet(v, dst, input.Whole, text, dst.SetInt)
+		return parseAndSet(v, dst, input.Integer, text, dst.SetInt)
 	case reflect.Uint64:
 		return parseAndSet(v, dst, input.Natural, text, dst.SetUint)
 	case reflect.Float64:

@@ -321,7 +321,7 @@ func (e *endpoint) Call(ctx context.Context, addr string, verb peer.Verb, body [
 	if target == nil || e.isClosed() {
 		return nil, &peer.CallError{Addr: addr, Err: syscall.ECONNREFUSED}
 	}
-	if responder := peer.AnswererOf(ctx); responder != nil && e.name != "" {
+	if responder := peer.ResponderOf(ctx); responder != nil && e.name != "" {
 		if responder.Want != "" && responder.Want != target.name {
 			return nil, &peer.CallError{Addr: addr, Err: fmt.Errorf("the node at that address is %q, not the expected %q", target.name, responder.Want)}
 		}

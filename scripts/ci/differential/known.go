@@ -25,13 +25,13 @@ const (
 var knownDifferences = []struct {
 	reason   string
 	evidence string
-	matches  func(s step, reference, ours placementtest.Answer) bool
+	matches  func(s step, reference, ours placementtest.Response) bool
 	verdict  verdict
 }{
 	{
 		reason:   "The reference finds nothing where a path has two slashes; here they count as one, as web servers in front of it have it.",
 		evidence: "GET //resource_providers: 404. Apache's MergeSlashes is on where nobody turns it off.",
-		matches: func(s step, reference, _ placementtest.Answer) bool {
+		matches: func(s step, reference, _ placementtest.Response) bool {
 			path, _, _ := strings.Cut(s.path, "?")
 			return strings.Contains(path, "//") && reference.Status == http.StatusNotFound
 		},
@@ -40,7 +40,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference leaves a consumer of generation 0 behind when allocations of an unknown consumer are wiped, or when a reshape is refused; from then on nobody can name that consumer's generation.",
 		evidence: `PUT {"allocations": {}, "consumer_generation": null} twice: 204, then 409 "expected 0 but got None"; GET shows no consumer.`,
-		matches: func(_ step, reference, _ placementtest.Answer) bool {
+		matches: func(_ step, reference, _ placementtest.Response) bool {
 			return strings.Contains(reference.Body, "consumer generation conflict - expected 0 but got")
 		},
 		verdict: diverged,
@@ -48,7 +48,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The same, seen from the other side: the reference takes generation 0 of the consumer that is not there.",
 		evidence: `After the above, PUT with "consumer_generation": 0 succeeds.`,
-		matches: func(_ step, _, ours placementtest.Answer) bool {
+		matches: func(_ step, _, ours placementtest.Response) bool {
 			return strings.Contains(ours.Body, "consumer generation conflict - expected null but got 0")
 		},
 		verdict: diverged,
@@ -56,7 +56,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference does not look at inventories whose names can't be those of classes before it uses them, and fails with an internal error, or with another refusal on the way there; here they have to be objects.",
 		evidence: `PUT inventories {"foo": "x"}: 500, "dictionary update sequence element #0 has length 1".`,
-		matches: func(_ step, reference, ours placementtest.Answer) bool {
+		matches: func(_ step, reference, ours placementtest.Response) bool {
 			return reference.Status >= 400 && ours.Status == 400 && strings.Contains(ours.Body, "['inventories']['additionalProperties']")
 		},
 		verdict: equivalent,
@@ -64,7 +64,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference fails with an internal error on some searches with nested sharing providers before it comes to names that there are not; here those are told.",
 		evidence: "GET /allocation_candidates with several groups, the last of which requires an unknown trait: 500.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return strings.HasPrefix(s.path, "/allocation_candidates?") && reference.Status == http.StatusInternalServerError &&
 				ours.Status == http.StatusBadRequest && strings.Contains(ours.Body, "No such ")
 		},
@@ -91,8 +91,8 @@ var knownDifferences = []struct {
 	{
 		reason:   "Who refuses a body repeats it: the reference with its members as they came, here sorted by name.",
 		evidence: `PUT /allocations at 1.8 with {"allocations": {"urn:uuid:…": …, "0…": …}}: 400 with that in the detail.`,
-		matches: func(_ step, reference, ours placementtest.Answer) bool {
-			letters := func(a placementtest.Answer) string { return string(slices.Sorted(slices.Values([]byte(a.Body)))) }
+		matches: func(_ step, reference, ours placementtest.Response) bool {
+			letters := func(a placementtest.Response) string { return string(slices.Sorted(slices.Values([]byte(a.Body)))) }
 			return reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "JSON does not validate") && letters(reference) == letters(ours)
 		},
 		verdict: equivalent,
@@ -106,7 +106,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference lets a provider be renamed to the empty name, which it refuses to a new one; here every provider keeps a name.",
 		evidence: `PUT /resource_providers/{uuid} {"name": ""}: 200.`,
-		matches: func(s step, _, ours placementtest.Answer) bool {
+		matches: func(s step, _, ours placementtest.Response) bool {
 			return s.method == http.MethodPut && ours.Status == 400 && strings.Contains(ours.Body, "a name is needed")
 		},
 		verdict: diverged,
@@ -114,7 +114,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference does not compare reserved with total in a reshape, as it does wherever else an inventory is written.",
 		evidence: `POST /reshaper with {"total": 5, "reserved": 6}: 204; PUT /inventories with the same: 400.`,
-		matches: func(s step, _, ours placementtest.Answer) bool {
+		matches: func(s step, _, ours placementtest.Response) bool {
 			return s.path == "/reshaper" && ours.Status == 400 && strings.Contains(ours.Body, "is more than total")
 		},
 		verdict: diverged,
@@ -122,7 +122,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference accepts reserved above total where an allocation_ratio below 1 keeps the truncated capacity from being negative.",
 		evidence: `PUT inventories with {"total": 4, "reserved": 5, "allocation_ratio": -1}: 200.`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return reference.Status < 300 && ours.Status == 400 && strings.Contains(ours.Body, "is more than total") &&
 				ratioBelowOne.MatchString(s.body)
 		},
@@ -131,7 +131,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference stores a NUL in a name, which other databases than its SQLite refuse or cut; here it is refused.",
 		evidence: `POST /resource_providers {"name": "x\u0000"}: 201.`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return reference.Status < 300 && ours.Status == 400 && strings.Contains(s.body, `\u0000`) && strings.Contains(ours.Body, "NUL")
 		},
 		verdict: diverged,
@@ -139,7 +139,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference's patterns let a newline at the end through, in names of classes and traits that nobody can then ask for.",
 		evidence: "PUT /traits/CUSTOM_X%0A: 201; the location has no newline.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			crashed := reference.Status == 500 && strings.Contains(reference.Body, "control characters")
 			stored := reference.Status < 300 || crashed
 			return stored && ours.Status == 400 && (strings.HasSuffix(strings.ToUpper(s.path), "%0A") || strings.Contains(s.body, `\n"`))
@@ -149,7 +149,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference ignores a newline at the end of a path; here it is part of the name.",
 		evidence: "PUT /resource_classes/CUSTOM_X%0A at 1.4: 404 No such resource class CUSTOM_X, without the newline.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			ours.Body = strings.Replace(ours.Body, " .", ".", 1)
 			return strings.HasSuffix(s.path, "%0A") && ours.Status == http.StatusNotFound && reference.String() == ours.String()
 		},
@@ -158,7 +158,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference answers some malformed requests with an internal error; here they are refused as what they are.",
 		evidence: `PUT inventories with {"inventories": {"x": 1}}: 500 "'int' object is not iterable"; 400 nested arrays: 500 "maximum recursion depth exceeded"; GET /usages?consumer_type=%E2: 500 "'utf-8' codec can't decode".`,
-		matches: func(_ step, reference, ours placementtest.Answer) bool {
+		matches: func(_ step, reference, ours placementtest.Response) bool {
 			return reference.Status == 500 && ours.Status == 400 && crashOnMalformed.MatchString(reference.Body)
 		},
 		verdict: equivalent,
@@ -166,7 +166,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference shows what a path has beyond ASCII byte by byte, as if it were Latin-1.",
 		evidence: "GET /resource_classes/%C3%89: 404 No such resource class \u00c3\u0089.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return strings.Contains(s.path, "%C3%") && reference.Body != ours.Body && sameHeaders(reference, ours) && unescapeHTML(reference.Body) == latin1(unescapeHTML(ours.Body))
 		},
 		verdict: equivalent,
@@ -174,7 +174,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference stops looking once nothing can match, and does not tell of unknown names in what it did not look at; here all names are looked at first.",
 		evidence: "GET /resource_providers?required=HW_CPU_X86_VMX&resources=NOPE:1 with no provider of that trait: 200 and an empty list; with one: 400.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return s.method == http.MethodGet && reference.Status == 200 && ours.Status == 400 &&
 				(reference.Body == `{"resource_providers":[]}` || reference.Body == `{"allocation_requests":[],"provider_summaries":{}}`) &&
 				(strings.Contains(ours.Body, "No such trait(s): ") || strings.Contains(ours.Body, "No such resource class "))
@@ -184,7 +184,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "Of several unknown traits the reference tells any one.",
 		evidence: "GET /resource_providers?required=!CUSTOM_U,!CUSTOM_V, GET /allocation_candidates?root_required=NOPE,!CUSTOM_NOPE: 400 with one name or the other, by process.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			name := unknownTrait.FindStringSubmatch(reference.Body)
 			return reference.Status == 400 && ours.Status == 400 && name != nil && strings.Contains(s.path, name[1]) && strings.Contains(ours.Body, "No such trait(s): ") && sameHeaders(reference, ours)
 		},
@@ -193,7 +193,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference reads amounts in the digits of any script; here ASCII's count.",
 		evidence: "GET /resource_providers?resources=VCPU:%D9%A3: 200.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return ours.Status == 400 && strings.Contains(s.path, "%D9%A3") && strings.Contains(ours.Body, "expected positive integer amount. Got: ٣.")
 		},
 		verdict: equivalent,
@@ -201,7 +201,7 @@ var knownDifferences = []struct {
 	{
 		reason:   reasonUUIDForms,
 		evidence: "GET /resource_providers?member_of=, GET and DELETE /allocations/ of a UUID without dashes that was written with dashes: nothing is found.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			if s.method != http.MethodGet || reference.Status != 200 || ours.Status != 200 || !sameHeaders(reference, ours) {
 				return false
 			}
@@ -213,7 +213,7 @@ var knownDifferences = []struct {
 	{
 		reason:   reasonUUIDForms,
 		evidence: "DELETE /allocations/ of a UUID without dashes that was written with dashes: 404.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			deletedOnlyHere := reference.Status == 404 && ours.Status == 204
 			return oddUUID("c").MatchString(s.path+s.body) && (deletedOnlyHere || strings.Contains(ours.Body, "consumer"))
 		},
@@ -222,7 +222,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference reads numbers beyond all floats as infinite, and no integer; here they are integers, and too large.",
 		evidence: `"total": 1E400: 400 "inf is not of type 'integer'".`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return strings.Contains(s.body, "1E400") && reference.Status == 400 && ours.Status >= 400 && ours.Status < 500 && strings.Contains(reference.Body, " inf is not of type")
 		},
 		verdict: equivalent,
@@ -230,7 +230,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference takes NaN and Infinity for numbers, which JSON has not; here they are no JSON.",
 		evidence: `PUT inventories with {"total": NaN, "total": 1}: 200.`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return reference.Status < 300 && notANumber(s, ours)
 		},
 		verdict: diverged,
@@ -238,7 +238,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference takes NaN and Infinity for numbers, which JSON has not; here they are no JSON.",
 		evidence: `A body NaN: 400 "nan is not of type 'object'".`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return reference.Status >= 400 && notANumber(s, ours)
 		},
 		verdict: equivalent,
@@ -246,7 +246,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference keeps half of a surrogate pair as it is, and can neither store it nor show it as UTF-8; here it is the replacement character.",
 		evidence: `A member "\ud800x": its refusal shows \ud800x.`,
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			replaced := reference.Status == 400 && ours.Status == 400 && strings.Contains(ours.Body, "\ufffd")
 			return strings.Contains(s.body, `\ud800`) && (reference.Status == 500 || replaced)
 		},
@@ -255,7 +255,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference knows media types in small letters only; here, as RFC 9110 has it, case does not matter.",
 		evidence: "PUT with Content-Type: APPLICATION/JSON: 415.",
-		matches: func(s step, reference, _ placementtest.Answer) bool {
+		matches: func(s step, reference, _ placementtest.Response) bool {
 			return reference.Status == 415 && strings.Contains(reference.Body, "APPLICATION/JSON is not supported")
 		},
 		verdict: diverged,
@@ -263,7 +263,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference leaves out last-modified where a PUT of a provider changes nothing, though its reference says that every body has it.",
 		evidence: "PUT /resource_providers/{uuid} at 1.37 with the name that it has: 200, cache-control, no last-modified.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return s.method == http.MethodPut && reference.Status == 200 && ours.Status == 200 && reference.Body == ours.Body &&
 				reference.Headers["last-modified"] == "" && ours.Headers["last-modified"] != ""
 		},
@@ -272,7 +272,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference's message of a duplicate inventory is the database's, with SQL and parameters.",
 		evidence: "POST the same inventory twice: 409 with an IntegrityError in the detail.",
-		matches: func(s step, reference, ours placementtest.Answer) bool {
+		matches: func(s step, reference, ours placementtest.Response) bool {
 			return s.method == http.MethodPost && reference.Status == 409 && ours.Status == 409 &&
 				strings.Contains(reference.Body, "UNIQUE constraint failed") &&
 				strings.Contains(ours.Body, "placement.concurrent_update") == strings.Contains(reference.Body, "placement.concurrent_update")
@@ -282,7 +282,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference shows capacities of any size; here they end at the largest 64-bit integer.",
 		evidence: `GET /allocation_candidates after PUT inventories with {"total": 2, "allocation_ratio": 3.40282e38}: a capacity of 39 digits.`,
-		matches: func(_ step, reference, ours placementtest.Answer) bool {
+		matches: func(_ step, reference, ours placementtest.Response) bool {
 			reference.Body = hugeCapacity.ReplaceAllString(reference.Body, `"capacity":`+strconv.Itoa(math.MaxInt64))
 			return reference.String() == ours.String()
 		},
@@ -291,7 +291,7 @@ var knownDifferences = []struct {
 	{
 		reason:   "The reference fails on an amount that its database can't hold; here no provider has so much.",
 		evidence: "GET /resource_providers?resources=VCPU:99999999999999999999: 500.",
-		matches: func(_ step, reference, ours placementtest.Answer) bool {
+		matches: func(_ step, reference, ours placementtest.Response) bool {
 			return reference.Status == 500 && strings.Contains(reference.Body, "too large to convert to SQLite INTEGER") &&
 				ours.Status == 200 && ours.Body == `{"resource_providers":[]}`
 		},
@@ -313,7 +313,7 @@ var (
 
 // namesFewerClasses reports whether two refusals of a request that empties a consumer differ only in classes
 // that ours leaves out.
-func namesFewerClasses(s step, reference, ours placementtest.Answer) bool {
+func namesFewerClasses(s step, reference, ours placementtest.Response) bool {
 	all, some := lackingClasses.FindStringSubmatch(reference.Body), lackingClasses.FindStringSubmatch(ours.Body)
 	if all == nil || some == nil || !strings.Contains(s.body, `"allocations":{}`) {
 		return false
@@ -329,7 +329,7 @@ func namesFewerClasses(s step, reference, ours placementtest.Answer) bool {
 
 var unknownTrait = regexp.MustCompile(`No such trait\(s\): ([^ ,]+)\.`)
 
-func notANumber(s step, ours placementtest.Answer) bool {
+func notANumber(s step, ours placementtest.Response) bool {
 	return (strings.Contains(s.body, "NaN") || strings.Contains(s.body, "Infinity")) && ours.Status == 400 &&
 		strings.Contains(ours.Body, "Malformed JSON: Expecting value")
 }
@@ -347,7 +347,7 @@ func oddForm(kind string) *regexp.Regexp {
 }
 
 // divergesSilently reports whether the states differ although the responses were equal.
-func divergesSilently(s step, ours placementtest.Answer) bool {
+func divergesSilently(s step, ours placementtest.Response) bool {
 	stores := s.method == http.MethodPut || s.method == http.MethodPost
 	if ours.Status >= 300 || !stores {
 		return false
@@ -384,7 +384,7 @@ func unescapeHTML(body string) string {
 
 // judge returns the reason and verdict for a difference. It may replace the two responses with ones
 // that are easier to compare.
-func (p *pair) judge(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+func (p *pair) judge(namespace string, s step, reference, ours *placementtest.Response) (string, verdict, error) {
 	for _, k := range knownDifferences {
 		if k.matches(s, *reference, *ours) {
 			return k.reason, k.verdict, nil
@@ -403,7 +403,7 @@ func (p *pair) judge(namespace string, s step, reference, ours *placementtest.An
 var wrongMember = regexp.MustCompile(`Expected 'member_of' parameter to contain valid UUID\(s\)\. Got: (.*?)  "`)
 
 // anotherMember reports whether two errors differ only in which member_of value they name.
-func anotherMember(_ step, reference, ours placementtest.Answer) bool {
+func anotherMember(_ step, reference, ours placementtest.Response) bool {
 	const any = "Got: ?"
 	return reference.Status == http.StatusBadRequest && ours.Status == reference.Status && wrongMember.MatchString(reference.Body) &&
 		wrongMember.ReplaceAllString(reference.Body, any) == wrongMember.ReplaceAllString(ours.Body, any)

@@ -20,7 +20,7 @@ type candidateBody struct {
 	Summaries map[string]json.RawMessage `json:"provider_summaries"`
 }
 
-func parseCandidates(a placementtest.Answer) (candidateBody, bool) {
+func parseCandidates(a placementtest.Response) (candidateBody, bool) {
 	var b candidateBody
 	return b, a.Status == http.StatusOK && json.Unmarshal([]byte(a.Body), &b) == nil
 }
@@ -50,7 +50,7 @@ func unlimited(s step) (step, int) {
 }
 
 // judgeCandidates compares two candidates responses whose text differs.
-func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placementtest.Response) (string, verdict, error) {
 	if _, ok := parseCandidates(*ours); !ok {
 		return "", differs, nil
 	}
@@ -88,14 +88,14 @@ func (p *pair) judgeCandidates(namespace string, s step, reference, ours *placem
 	return "", differs, nil
 }
 
-func sameHeaders(a, b placementtest.Answer) bool {
+func sameHeaders(a, b placementtest.Response) bool {
 	a.Body, b.Body = "", ""
 	return a.String() == b.String()
 }
 
 // isValidSubset reports whether chosen has as many of whole's candidates as the limit allows, with the
 // same provider summaries.
-func isValidSubset(chosen, whole placementtest.Answer, limit int) bool {
+func isValidSubset(chosen, whole placementtest.Response, limit int) bool {
 	c, ok := parseCandidates(chosen)
 	w, alsoOK := parseCandidates(whole)
 	if !ok || !alsoOK || len(c.Requests) != min(limit, len(w.Requests)) {
@@ -130,7 +130,7 @@ var anyOwnUUID = regexp.MustCompile(`\{ns\}-[0-9a-f-]{27}`)
 type candidateDifference struct {
 	step            step
 	query           url.Values
-	reference, ours placementtest.Answer
+	reference, ours placementtest.Response
 	// bothOK is set if both responses are candidate lists. The fields below are valid only then.
 	bothOK        bool
 	onlyOurs      []string // candidates that only this service returned
@@ -142,7 +142,7 @@ type candidateDifference struct {
 	plausible     bool // each candidate in onlyOurs has the requested amounts, and fits
 }
 
-func newCandidateDifference(s step, reference, ours placementtest.Answer) candidateDifference {
+func newCandidateDifference(s step, reference, ours placementtest.Response) candidateDifference {
 	d := candidateDifference{step: s, reference: reference, ours: ours}
 	_, raw, _ := strings.Cut(s.path, "?")
 	d.query, _ = url.ParseQuery(strings.ReplaceAll(raw, ";", "&")) // both services take either separator

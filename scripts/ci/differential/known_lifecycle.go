@@ -32,7 +32,7 @@ func generationPlaceholder(provider string) *regexp.Regexp {
 
 // onlyHigher reports whether the responses differ only in generations, where ours is always the higher
 // one and the reference's is not zero.
-func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
+func onlyHigher(_ step, reference, ours placementtest.Response) bool {
 	if generations.ReplaceAllString(reference.String(), "$1") != generations.ReplaceAllString(ours.String(), "$1") {
 		return false
 	}
@@ -52,11 +52,11 @@ func onlyHigher(_ step, reference, ours placementtest.Answer) bool {
 
 // outdated reports whether only the reference accepted a generation from before the object was
 // recreated.
-func outdated(s step, reference, ours placementtest.Answer) bool {
+func outdated(s step, reference, ours placementtest.Response) bool {
 	return reference.Status < 300 && ours.Status == http.StatusConflict && explicitGeneration.MatchString(s.body) && strings.Contains(ours.Body, "generation")
 }
 
-func redirectedToUI(s step, reference, ours placementtest.Answer) bool {
+func redirectedToUI(s step, reference, ours placementtest.Response) bool {
 	token, given := s.headers["X-Auth-Token"]
 	return s.method == http.MethodGet && s.path == "/" && ours.Status == http.StatusSeeOther && reference.Status == http.StatusOK &&
 		given && token == "" && s.version == "" && s.headers["OpenStack-API-Version"] == "" &&
@@ -71,7 +71,7 @@ const (
 // judgeClaim compares responses to a claim that only the reference rejected. That is a known difference
 // if usage did not grow beyond the reference's. In both services, a reshape must respect the units of
 // the inventories that it sets.
-func (p *pair) judgeClaim(namespace string, s step, reference, ours *placementtest.Answer) (string, verdict, error) {
+func (p *pair) judgeClaim(namespace string, s step, reference, ours *placementtest.Response) (string, verdict, error) {
 	refused := allocationRejected.FindStringSubmatch(reference.Body)
 	if refused == nil || ours.Status >= 300 {
 		return "", differs, nil

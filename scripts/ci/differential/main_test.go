@@ -49,7 +49,9 @@ func TestOnlyHigherGenerations(t *testing.T) {
 		{`{"generation":1,"name":"a"}`, `{"generation":7,"name":"b"}`, false},
 		{`{"used":1}`, `{"used":7}`, false},
 	} {
-		of := func(body string) placementtest.Answer { return placementtest.Answer{Status: http.StatusOK, Body: body} }
+		of := func(body string) placementtest.Response {
+			return placementtest.Response{Status: http.StatusOK, Body: body}
+		}
 		if got := onlyHigher(step{}, of(c.reference), of(c.ours)); got != c.known {
 			t.Errorf("%s and %s: known %v", c.reference, c.ours, got)
 		}

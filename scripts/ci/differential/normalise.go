@@ -20,7 +20,7 @@ const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
 // normalise makes a response comparable: the namespace becomes {ns}, server-generated UUIDs become
 // {made}, and other histories' objects are removed from lists.
-func normalise(a placementtest.Answer, namespace string, r placementtest.Request) placementtest.Answer {
+func normalise(a placementtest.Response, namespace string, r placementtest.Request) placementtest.Response {
 	hasGenerated := false
 	rename := func(text string) string {
 		return anyUUID.ReplaceAllStringFunc(text, func(u string) string {
@@ -52,7 +52,7 @@ func normalise(a placementtest.Answer, namespace string, r placementtest.Request
 		a.Headers[name] = strings.ReplaceAll(rename(value), namespace, "{ns}")
 	}
 	if hasGenerated {
-		a.Body = placementtest.Normal(a.Body, a.Headers["content-type"]) // the replacements changed the sort order
+		a.Body = placementtest.Normalize(a.Body, a.Headers["content-type"]) // the replacements changed the sort order
 	}
 	return a
 }

@@ -47,7 +47,7 @@ type pair struct {
 type difference struct {
 	at              int
 	step            step
-	reference, ours placementtest.Answer
+	reference, ours placementtest.Response
 }
 
 func (d *difference) String() string {
@@ -62,7 +62,7 @@ var (
 // kind returns a key that groups similar differences.
 func (d *difference) kind() string {
 	path, _, _ := strings.Cut(d.step.path, "?")
-	text := func(a placementtest.Answer) string {
+	text := func(a placementtest.Response) string {
 		detail := a.Body
 		if _, rest, ok := strings.Cut(a.Body, `"detail":"`); ok {
 			detail = rest
@@ -222,10 +222,10 @@ func (c *comparison) countKnown(reason string) {
 	c.known[reason]++
 }
 
-func (p *pair) send(base, namespace string, s step) (placementtest.Answer, error) {
+func (p *pair) send(base, namespace string, s step) (placementtest.Response, error) {
 	body, err := p.generations(base, namespace, s.body)
 	if err != nil {
-		return placementtest.Answer{}, err
+		return placementtest.Response{}, err
 	}
 	r := placementtest.Request{
 		Method: s.method, Path: strings.ReplaceAll(s.path, "{ns}", namespace), Version: s.version,

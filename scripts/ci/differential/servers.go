@@ -61,7 +61,7 @@ func inProcess() (http.Handler, error) {
 		return nil, err
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if ui.Wanted(r) {
+		if ui.IsBrowserRequest(r) {
 			ui.Redirect(w)
 			return
 		}

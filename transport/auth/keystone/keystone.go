@@ -126,7 +126,7 @@ func (a *Authenticator) authenticate(r *http.Request) (id auth.Identity, lastTok
 		return auth.Identity{}, rawToken, errInvalid
 	}
 	if service != nil {
-		return t.identity.By(service.identity), rawToken, nil
+		return t.identity.ForwardedBy(service.identity), rawToken, nil
 	}
 	return t.identity, rawToken, nil
 }

@@ -71,7 +71,7 @@ func open(path string, attempts *auth.Attempts, log hclog.Logger, now func() tim
 		log = hclog.NewNullLogger()
 	}
 	a := &Authenticator{
-		path: path, idAttempts: attempts, secretAttempts: attempts.Apart(), log: log, now: now, digest: auth.NewDigester(), lastCheck: now(),
+		path: path, idAttempts: attempts, secretAttempts: attempts.NewSeparate(), log: log, now: now, digest: auth.NewDigester(), lastCheck: now(),
 		hashSlots: make(chan struct{}, 1+memlimit.Share(memoryPerHash, maxConcurrentHashes-1)),
 	}
 	var err error

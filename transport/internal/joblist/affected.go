@@ -117,10 +117,10 @@ func (d *demand) effect(before, after *tree.State) (string, *tree.BeyondLimit) {
 // exceeded returns the limits on amounts that leave no room for the demand beside what is held.
 func (d *demand) exceeded(s *tree.State) (limits []*tree.BeyondLimit) {
 	for _, res := range d.amounts {
-		if rejected := s.BeyondUser(d.user, res.Class, res.Amount); rejected != nil {
+		if rejected := s.CheckUserLimit(d.user, res.Class, res.Amount); rejected != nil {
 			limits = append(limits, rejected.Limit)
 		}
-		if rejected := s.Beyond(d.project, res.Class, res.Amount); rejected != nil {
+		if rejected := s.CheckProjectLimit(d.project, res.Class, res.Amount); rejected != nil {
 			limits = append(limits, rejected.Limit)
 		}
 	}
@@ -130,7 +130,7 @@ func (d *demand) exceeded(s *tree.State) (limits []*tree.BeyondLimit) {
 // exceededAlone returns the limits that the demand exceeds even if nothing is held.
 func (d *demand) exceededAlone(s *tree.State) []*tree.BeyondLimit {
 	limits := slices.DeleteFunc(d.exceeded(s), func(l *tree.BeyondLimit) bool { return l.More <= l.Limit })
-	if rejected := s.BeyondDuration(d.user, d.duration); rejected != nil && !d.flexible {
+	if rejected := s.CheckDurationLimit(d.user, d.duration); rejected != nil && !d.flexible {
 		limits = append(limits, rejected.Limit)
 	}
 	return limits

@@ -34,7 +34,7 @@ func (src *Source) Ahead(visible func(*Entry) bool) *wire.JobsAhead {
 // RunningAhead is like Ahead, for the claims that have some of a resource class on a machine.
 func (src *Source) RunningAhead(machine tree.Provider, class string, visible func(*Entry) bool) *wire.JobsAhead {
 	ahead := &wire.JobsAhead{First: []wire.JobAhead{}, RunningOn: machine.Name()}
-	for c := range src.State.ConsumersAmong(&tree.Choice{In: machine.Area(), Class: class}, tree.UUID{}) {
+	for c := range src.State.ConsumersAmong(&tree.ConsumerFilter{In: machine.Area(), Class: class}, tree.UUID{}) {
 		j, recorded := src.State.Job(tree.JobOf(c.UUID()))
 		if !recorded || j.Consumer != c.UUID() {
 			j = src.ofClaim(c)

@@ -117,7 +117,7 @@ func exemption(p tree.Provider, sample cluster.Sample) string {
 // hasAgent reports whether a provider is on a host that sends heartbeats.
 func hasAgent(p tree.Provider) bool {
 	for ok := true; ok; p, ok = p.Parent() {
-		if pulse, has := p.Pulse(); has {
+		if pulse, has := p.Heartbeat(); has {
 			return pulse.Every > 0
 		}
 	}

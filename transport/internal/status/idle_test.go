@@ -48,7 +48,7 @@ func TestIdleLimit(t *testing.T) {
 		}
 		f.apply(ops...)
 		if !c.noAgent {
-			f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("host"), Every: 60}}})
+			f.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: idOf("host"), Every: 60}}})
 		}
 		c.sample.Provider, c.sample.At = idOf("card"), start+tree.Time(3*time.Hour/time.Microsecond)
 		live := cluster.LiveResponse{Usage: []cluster.Sample{c.sample}, Spared: []cluster.Spared{{Consumer: claim, Reason: fromLeader}}}

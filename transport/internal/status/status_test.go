@@ -154,7 +154,7 @@ func TestSummaryCountsOmittedHosts(t *testing.T) {
 
 func TestAddUsage(t *testing.T) {
 	f := newLab(t)
-	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("gpu-10"), Every: 10}}})
+	f.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: idOf("gpu-10"), Every: 10}}})
 	s := Build(f.state, Filter{Patterns: []string{"gpu-10"}, MaxHosts: 1})
 	s.Now = treetime.UTC(start).Add(time.Minute)
 	AddUsage(s, f.state, []cluster.Sample{

@@ -32,7 +32,7 @@ type process struct {
 // reported returns the processes that agents report.
 func reported(s *tree.State) (all []*process) {
 	for host, uses := range s.Unclaimed() {
-		pulse, _ := host.Pulse()
+		pulse, _ := host.Heartbeat()
 		for _, u := range uses {
 			if _, claimed := s.FindConsumer(u.Consumer); claimed {
 				continue // claimed anew since the report
@@ -80,7 +80,7 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 		for _, a := range r.Allocations {
 			device, exists := s.Find(a.Provider)
 			for host, ok := device, exists; ok; host, ok = host.Parent() {
-				if pulse, has := host.Pulse(); has && (pulse.SilentSince != 0 || silence <= missedHeartbeats*time.Duration(pulse.Every)*time.Second+silenceSlack) {
+				if pulse, has := host.Heartbeat(); has && (pulse.SilentSince != 0 || silence <= missedHeartbeats*time.Duration(pulse.Every)*time.Second+silenceSlack) {
 					p.host, p.devices = host, append(p.devices, device)
 					break
 				}
@@ -101,7 +101,7 @@ func cordoned(s *tree.State, known map[uint32][]*process) (all []*process) {
 		if p := cordonedFor(device); p != nil && len(known[device.Number()]) == 0 {
 			if inventory, _ := device.Inventory(gpu.Class); inventory.Used == 0 {
 				p.host = hosts.hostOf(device)
-				pulse, _ := p.host.Pulse()
+				pulse, _ := p.host.Heartbeat()
 				p.unconfirmed = pulse.SilentSince != 0
 				all = append(all, p)
 			}
@@ -168,8 +168,8 @@ func ListUnclaimed(s *tree.State, now tree.Time, f Filter) []wire.Unclaimed {
 	return list
 }
 
-// UnclaimedBeside returns the reported processes that use a claim's devices.
-func UnclaimedBeside(s *tree.State, claim tree.Consumer) (list []wire.Unclaimed) {
+// UnclaimedOnDevices returns the reported processes that use a claim's devices.
+func UnclaimedOnDevices(s *tree.State, claim tree.Consumer) (list []wire.Unclaimed) {
 	if s.NumUnclaimedHosts() == 0 {
 		return nil
 	}

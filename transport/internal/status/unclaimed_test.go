@@ -19,7 +19,7 @@ func expiredLab(t *testing.T) *farm {
 		f.add(fmt.Sprint("gpu-", i), "host", gpu.Class, 1)
 	}
 	job := idOf("job")
-	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("host"), Every: 20}}},
+	f.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: idOf("host"), Every: 20}}},
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, User: "ann", Allocations: []tree.AllocationOf{{Provider: tree.ByName("gpu-0"), Class: gpu.Class, Amount: 1}}}}},
 		tree.SetHold{Consumer: job, Lease: 30}, tree.EndHolds{Holds: []tree.EndedHold{{Consumer: job, Revision: f.state.Revision() + 1}}})
 	return f
@@ -70,7 +70,7 @@ func TestExpiredJobMayRunWhileItsAgentIsSilent(t *testing.T) {
 	}
 	check("before the host can be found silent", 30, true)
 	check("if it was not", 60, false)
-	f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("host"), Every: 20, SilentSince: start}}})
+	f.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: idOf("host"), Every: 20, SilentSince: start}}})
 	check("while it is silent", 3600, true)
 }
 
@@ -79,7 +79,7 @@ func TestReportOfASilentAgentIsUnconfirmed(t *testing.T) {
 	f.apply(tree.SetUnclaimed{Host: tree.ByName("host"), Uses: []tree.UnclaimedUse{{Job: true, Providers: []tree.UUID{idOf("gpu-0")}}}},
 		tree.CordonProvider{Provider: tree.ByName("gpu-1"), Reason: wire.AgentReason + gpu.Process{PID: 7}.UnclaimedReason()})
 	for _, silentSince := range []tree.Time{0, start} {
-		f.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: idOf("host"), Every: 20, SilentSince: silentSince}}})
+		f.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: idOf("host"), Every: 20, SilentSince: silentSince}}})
 		list, want := ListUnclaimed(f.state, start, Filter{}), silentSince != 0
 		if len(list) != 2 || list[0].Unconfirmed != want || list[1].Unconfirmed != want {
 			t.Errorf("got %+v, want two processes with Unconfirmed %v", list, want)

@@ -47,7 +47,7 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 	for _, h := range status.Hosts {
 		maxAge := maxSampleAge
 		if p, ok := s.Find(tree.ParseRef(h.UUID)); ok {
-			if pulse, ok := p.Pulse(); ok {
+			if pulse, ok := p.Heartbeat(); ok {
 				maxAge = min(maxAge, 2*time.Duration(pulse.Every)*time.Second+sampleDelay)
 			}
 		}

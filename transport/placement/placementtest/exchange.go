@@ -20,9 +20,9 @@ type Request struct {
 	Body                  string
 }
 
-// Answer is a response normalised for comparison: request IDs and times are masked,
+// Response is normalised for comparison: request IDs and times are masked,
 // and lists and JSON members are sorted.
-type Answer struct {
+type Response struct {
 	Status  int
 	Headers map[string]string
 	Body    string
@@ -33,10 +33,10 @@ var comparedHeaders = []string{"allow", "cache-control", "content-type", "last-m
 
 // Send sends a request to the server at the base URL. The response includes
 // extraHeaders in addition to those that are always compared.
-func Send(client *http.Client, base string, r Request, extraHeaders ...string) (Answer, error) {
+func Send(client *http.Client, base string, r Request, extraHeaders ...string) (Response, error) {
 	request, err := http.NewRequest(r.Method, base+r.Path, strings.NewReader(r.Body))
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	request.Close = true // a server may close an idle connection, and a POST cannot be retried
 	request.Header.Set("X-Auth-Token", "admin")
@@ -54,13 +54,13 @@ func Send(client *http.Client, base string, r Request, extraHeaders ...string) (
 	}
 	response, err := client.Do(request)
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	body, err := io.ReadAll(response.Body)
 	if err = errors.Join(err, response.Body.Close()); err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
-	a := Answer{Status: response.StatusCode, Headers: map[string]string{}}
+	a := Response{Status: response.StatusCode, Headers: map[string]string{}}
 	for _, name := range slices.Concat(comparedHeaders, extraHeaders) {
 		if value := response.Header.Get(name); value != "" {
 			a.Headers[name] = strings.ReplaceAll(value, base, "{base}")
@@ -69,7 +69,7 @@ func Send(client *http.Client, base string, r Request, extraHeaders ...string) (
 	if a.Headers["last-modified"] != "" {
 		a.Headers["last-modified"] = "{date}"
 	}
-	a.Body = Normal(string(body), a.Headers["content-type"])
+	a.Body = Normalize(string(body), a.Headers["content-type"])
 	return a, nil
 }
 
@@ -83,8 +83,8 @@ var (
 	nameListPattern    = regexp.MustCompile(`[A-Z][A-Z0-9_]+(?:, [A-Z][A-Z0-9_]+)+|[0-9a-f-]{36}(?:, [0-9a-f-]{36})+`)
 )
 
-// Normal returns a body normalised for comparison.
-func Normal(body, media string) string {
+// Normalize returns a body normalised for comparison.
+func Normalize(body, media string) string {
 	if media != "application/json" {
 		body = nameListPattern.ReplaceAllStringFunc(body, sortNames)
 		return schemaTextPattern.ReplaceAllString(body, " Failed validating '$2' in schema$3")
@@ -152,7 +152,7 @@ func sortNames(text string) string {
 }
 
 // String formats a response as in the case files.
-func (a Answer) String() string {
+func (a Response) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d\n", a.Status)
 	for _, name := range slices.Sorted(maps.Keys(a.Headers)) {

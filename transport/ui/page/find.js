@@ -201,7 +201,7 @@ function remarks({ apart, allocations, untaken = [] }) {
 }
 
 /**
- * isThing reports whether a class also occurs outside computers. It must agree with machinemark.IsThing.
+ * isThing reports whether a class also occurs outside computers. It must agree with machinemark.IsGenericClass.
  * @param {string} cls
  * @returns {boolean}
  */

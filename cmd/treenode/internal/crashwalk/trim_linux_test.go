@@ -147,7 +147,7 @@ func playShortDisk(s setting) {
 	first := n.Stats().FirstLog
 	isShort.Store(true)
 	if report("deletion", deletion.await(n, first)) {
-		report("space", await(n, "free space", func() bool { return !n.Stats().Disk.Lacking }))
+		report("space", await(n, "free space", func() bool { return !n.Stats().Disk.IsLow }))
 	}
 	playWrites(n, 1)
 }

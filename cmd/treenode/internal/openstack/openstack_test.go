@@ -174,7 +174,7 @@ func TestInterfaceList(t *testing.T) {
 	}
 }
 
-// Unserving finds Nova's users that have only the admin role, if Keystone allows
+// UsersWithoutServiceRole finds Nova's users that have only the admin role, if Keystone allows
 // the query.
 func TestFindsUsersWithoutServiceRole(t *testing.T) {
 	assigned := map[string]string{ // by role ID
@@ -209,12 +209,12 @@ func TestFindsUsersWithoutServiceRole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lacking, err := l.Unserving(context.Background(), k.Client())
+	lacking, err := l.UsersWithoutServiceRole(context.Background(), k.Client())
 	if err != nil || len(lacking) != 1 || lacking[0].Command() != "openstack role add --project service --user nova service" {
 		t.Errorf("%v, error %v", lacking, err)
 	}
 	forbidden = true
-	_, err = l.Unserving(context.Background(), k.Client())
+	_, err = l.UsersWithoutServiceRole(context.Background(), k.Client())
 	var keystoneErr *Error
 	if !errors.As(err, &keystoneErr) || keystoneErr.Status != 403 || keystoneErr.Detail != "You are not authorized" {
 		t.Errorf("error %v", err)

@@ -12,31 +12,31 @@ import (
 // Placement (username in the [placement] section of nova.conf).
 var novaUsers = []string{"nova", "placement"}
 
-// Lacking is a user that has the admin role in a project but not the service role.
-type Lacking struct{ User, Project string }
+// MissingServiceRole is a user that has the admin role in a project but not the service role.
+type MissingServiceRole struct{ User, Project string }
 
 // Messages about the missing service role.
 const (
 	reshapeFailure = "nova-compute will get a 403 and exit the next time it reshapes its providers, because the rule placement:reshaper:reshape allows only the role service"
-	// Reminder is the general warning to show if Unserving cannot check the roles.
+	// Reminder is the general warning to show if UsersWithoutServiceRole cannot check the roles.
 	Reminder = "Nova's user (username in the section [placement] of nova.conf) needs the role service as well as admin: without it, " +
 		reshapeFailure + ". To add the role: openstack role add --project service --user nova service"
 )
 
 // Found describes the problem.
-func (l Lacking) Found() string {
+func (l MissingServiceRole) Found() string {
 	return fmt.Sprintf("%s has the role admin in the project %s, but not the role service: %s", l.User, l.Project, reshapeFailure)
 }
 
 // Command returns the command that fixes the problem.
-func (l Lacking) Command() string {
+func (l MissingServiceRole) Command() string {
 	return fmt.Sprintf("openstack role add --project %s --user %s service", l.Project, l.User)
 }
 
-// Unserving returns Nova's users that cannot reshape because they have the admin
+// UsersWithoutServiceRole returns Nova's users that cannot reshape because they have the admin
 // role but not the service role. It requires a Keystone administrator, and
 // otherwise returns an *Error with status 403.
-func (l *Login) Unserving(ctx context.Context, h *http.Client) ([]Lacking, error) {
+func (l *Login) UsersWithoutServiceRole(ctx context.Context, h *http.Client) ([]MissingServiceRole, error) {
 	if _, err := l.Token(ctx, h); err != nil {
 		return nil, err
 	}
@@ -50,10 +50,10 @@ func (l *Login) Unserving(ctx context.Context, h *http.Client) ([]Lacking, error
 	if err != nil {
 		return nil, err
 	}
-	var lacking []Lacking
+	var lacking []MissingServiceRole
 	for _, a := range admins {
 		if a.Scope.Project.ID != "" && slices.Contains(novaUsers, a.User.Name) && !slices.Contains(services, a) {
-			lacking = append(lacking, Lacking{a.User.Name, a.Scope.Project.Name})
+			lacking = append(lacking, MissingServiceRole{a.User.Name, a.Scope.Project.Name})
 		}
 	}
 	return lacking, nil

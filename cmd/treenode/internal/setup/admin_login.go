@@ -47,7 +47,7 @@ func (c *Cluster) UpdateAdminLogin(ctx context.Context, own login.Login) error {
 	next := kept
 	next.Endpoints = c.UpdatedEndpoints(kept.Endpoints)
 	own.Endpoints = next.Endpoints
-	if c.Answered() && own.CA == kept.CA && own.User == kept.User && own.Token != kept.Token {
+	if c.HasResponded() && own.CA == kept.CA && own.User == kept.User && own.Token != kept.Token {
 		ctx, cancel := context.WithTimeout(ctx, membersTimeout)
 		defer cancel()
 		if client.CodeOf(checkLogin(ctx, next)) == wire.CodeUnauthenticated && checkLogin(ctx, own) == nil {

@@ -30,8 +30,8 @@ type discovery struct {
 
 func (d discovery) exists() bool { return d.clusterID != "" }
 
-// Answers reports whether one of the endpoints has a cluster's node with a certificate of ca. It sends no token.
-func Answers(ctx context.Context, ca string, endpoints []string) bool {
+// IsReachable reports whether one of the endpoints has a cluster's node with a certificate of ca. It sends no token.
+func IsReachable(ctx context.Context, ca string, endpoints []string) bool {
 	d, err := discover(ctx, ca, endpoints, http.ProxyFromEnvironment)
 	return err == nil && d.exists()
 }

@@ -24,7 +24,7 @@ func (c *Cluster) foundingExpired(now time.Time) bool {
 	made := c.FoundingRenewed
 	if made.IsZero() {
 		ca, _ := certs.LoadAuthority(c.apiCA) // validated when the record was made or opened
-		made = ca.Ends().Add(-caLifetime)
+		made = ca.Expiry().Add(-caLifetime)
 	}
 	invited := 0
 	for _, n := range c.Nodes {

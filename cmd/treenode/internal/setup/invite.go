@@ -117,7 +117,7 @@ func (c *Cluster) newDraft(ctx context.Context, r InviteRequest) (*draft, error)
 	if err != nil {
 		return nil, err
 	}
-	if other, alike := confusable.Alike(r.Name, slices.Sorted(maps.Keys(c.Machines))); alike && !r.waited {
+	if other, alike := confusable.FindSimilar(r.Name, slices.Sorted(maps.Keys(c.Machines))); alike && !r.waited {
 		r.Warn(confusable.Describe("machine", r.Name, other))
 	}
 	nodes, err := c.nodesAfter(r, &ms)
@@ -237,8 +237,8 @@ func (c *Cluster) inviteOnceRunning(ctx context.Context, r InviteRequest) (*Invi
 	return c.Invite(ctx, r)
 }
 
-// Answered reports whether a node of the cluster responded to the latest Invite.
-func (c *Cluster) Answered() bool { return c.found.exists() }
+// HasResponded reports whether a node of the cluster responded to the latest Invite.
+func (c *Cluster) HasResponded() bool { return c.found.exists() }
 
 // cancelReplacement keeps the certificates of the named node from being revoked by a successor.
 func (c *Cluster) cancelReplacement(old string) {

@@ -143,7 +143,7 @@ func (c *Cluster) warnAboutAgents(r InviteRequest, users []client.User) {
 			}
 		}
 	}
-	if other, found := confusable.Alike(r.Name, hosts); found {
+	if other, found := confusable.FindSimilar(r.Name, hosts); found {
 		r.Warn(confusable.Describe("machine", r.Name, other))
 	}
 }

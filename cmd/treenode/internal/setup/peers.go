@@ -100,7 +100,7 @@ func (in *Installation) surveyPeers(ctx context.Context) (peerSurvey, error) {
 	if asked != "" {
 		ctx, cancel := context.WithTimeout(ctx, peer.ChangeTimeout)
 		defer cancel()
-		s.dispensable = caller.Ask(ctx, asked, peer.VerbAdmin, roster.Admin{Op: "spare", ID: listed.RaftID}) == nil
+		s.dispensable = caller.Send(ctx, asked, peer.VerbAdmin, roster.Admin{Op: "spare", ID: listed.RaftID}) == nil
 	}
 	return s, nil
 }

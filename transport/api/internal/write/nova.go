@@ -53,7 +53,7 @@ func checkNovaHosts(c *rest.Call, txn tree.Txn) error {
 		return nil
 	}
 	view, err := c.Node.Read(c.Context(), cluster.Session, trial.Index)
-	if err != nil || !view.Unused(c.RequestID) { // a repeated request gets its first result
+	if err != nil || !view.IsUnusedID(c.RequestID) { // a repeated request gets its first result
 		return err
 	}
 	return rejected

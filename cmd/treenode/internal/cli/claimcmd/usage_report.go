@@ -100,7 +100,7 @@ func printWeeks(out io.Writer, r *wire.UsageReport) error {
 		}
 	}
 	var wide []string // the columns for which the terminal has no room
-	room, _ := render.Room(out)
+	room, _ := render.Dimensions(out)
 	width := weekColumnsWidth
 	for _, model := range models {
 		width += len("  " + model)

@@ -59,7 +59,7 @@ func checkFailureMarkers(dir string, f *findings) {
 	}
 	quarantined, err := filepath.Glob(filepath.Join(dir, "damaged-*"))
 	if err == nil && len(quarantined) > 0 {
-		found, fix := diagnosis.Aside(baseNames(quarantined), recentCorruptionCauses(dir))
+		found, fix := diagnosis.Quarantine(baseNames(quarantined), recentCorruptionCauses(dir))
 		f.Bad(verdictWarn, "damage", dir, found, fix)
 	}
 }
@@ -75,12 +75,12 @@ func baseNames(paths []string) []string {
 // recentCorruptionCauses returns the recorded reasons for which the node quarantined data in the
 // last day.
 func recentCorruptionCauses(dir string) (causes []string) {
-	recent, err := datadir.ReadLately(dir)
+	recent, err := datadir.ReadRecentEvents(dir)
 	if err != nil {
 		return nil
 	}
 	for _, h := range recent.Events {
-		if h.Kind == cluster.HappenedDamage {
+		if h.Kind == cluster.RecentCorruption {
 			causes = append(causes, h.What)
 		}
 	}

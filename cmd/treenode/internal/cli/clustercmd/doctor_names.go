@@ -28,7 +28,7 @@ func checkNames(ctx context.Context, s *session.Session, f *findings) {
 		}
 		names = append(names, p.Name)
 	}
-	similar := migrate.Alike(names)
+	similar := migrate.GroupSimilar(names)
 	for _, group := range similar {
 		f.Bad(verdictWarn, "names", group[0], "these names differ only in case or spaces: "+phrase.QuotedList(group),
 			"find out which one is the real host (treenode provider show), and remove or rename the other")

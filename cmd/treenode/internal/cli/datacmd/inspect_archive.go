@@ -66,7 +66,7 @@ func readArchive(s *session.Session, path string, keys *atrest.Keys) (archive.Co
 	switch {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		err = cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", path, err)
-	case errors.Is(err, archive.ErrDamaged):
+	case errors.Is(err, archive.ErrCorrupt):
 		err = &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", path, err)}
 	case errors.Is(err, archive.ErrVersion):
 		err = cmdutil.Usagef("%s: %w", path, err)

@@ -139,7 +139,7 @@ func newLogReader(ctx context.Context, s *session.Session) *joblog.Reader {
 		Out:      s.Cmd.OutOrStdout(),
 		IsHere:   func(machine string) bool { return machine != "" && (machine == hostName || machine == providerName()) },
 		Progress: func(what string) func() { return render.Progress(s.Cmd.ErrOrStderr(), what) },
-		Say:      func(text string) { render.Linef(s.Cmd.ErrOrStderr(), "treenode: %s", text) },
+		Notify:   func(text string) { render.Linef(s.Cmd.ErrOrStderr(), "treenode: %s", text) },
 	}
 }
 

@@ -167,7 +167,7 @@ type importResult struct {
 }
 
 func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.Plan, start time.Time) error {
-	result := importResult{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.Alike(), Separated: read.Contents.Separated()}
+	result := importResult{Summary: plan.Summary, DryRun: o.dryRun, Unsettled: read.Unsettled, Alike: read.Contents.SimilarNames(), Separated: read.Contents.Separated()}
 	if !o.dryRun {
 		if err := plan.Apply(ctx, o.s.Client, o.setStatus); err != nil {
 			o.s.StopProgress()
@@ -188,7 +188,7 @@ func (o *importer) write(ctx context.Context, read migrate.Read, plan *migrate.P
 			return fmt.Errorf("everything was written, but the cluster has %s from the source: another client may have written too",
 				phrase.Count(len(found), "difference"))
 		}
-		result.Index, result.Alike = at.Index, written.Alike()
+		result.Index, result.Alike = at.Index, written.SimilarNames()
 	}
 	result.Seconds = time.Since(start).Seconds()
 	result.Advice = o.roleAdvice(ctx)

@@ -44,7 +44,7 @@ func (d *drain) restOf(ctx context.Context, c wire.Consumer, below map[string]bo
 func (d *drain) usesMachine(ctx context.Context, allocations []wire.Allocation) (bool, error) {
 	for _, a := range allocations {
 		for class := range a.Resources {
-			if !machinemark.IsThing(class) && len(a.IDs[class]) == 0 {
+			if !machinemark.IsGenericClass(class) && len(a.IDs[class]) == 0 {
 				return true, nil
 			}
 		}

@@ -65,7 +65,7 @@ func TestValueDoesNotWaitForAFileThatHangs(t *testing.T) {
 		file := make(chan string)
 		current := Value("first", "/home/eva/token", warnings, func() (string, error) { return <-file, nil })
 		time.Sleep(reread.Interval)
-		for _, limit := range []time.Duration{stall.Patience, 0, 0} {
+		for _, limit := range []time.Duration{stall.Timeout, 0, 0} {
 			began := time.Now()
 			if got, took := current(), time.Since(began); got != "first" || took > limit {
 				t.Errorf("while the file hangs: got %q after %v, want \"first\" within %v", got, took, limit)

@@ -60,9 +60,9 @@ func Watch(ctx context.Context, in io.Reader, out io.Writer, interval time.Durat
 	return nil
 }
 
-// Room returns the columns and lines that a drawing on out should fit into; 0 means no limit. Only Watch
+// Dimensions returns the columns and lines that a drawing on out should fit into; 0 means no limit. Only Watch
 // limits the lines. If out is no terminal, $COLUMNS gives the width, as under watch(1).
-func Room(out io.Writer) (width, height int) {
+func Dimensions(out io.Writer) (width, height int) {
 	if page, ok := out.(*Page); ok && page.width > 0 {
 		return page.width, page.height
 	}

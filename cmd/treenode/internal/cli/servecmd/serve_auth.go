@@ -134,7 +134,7 @@ func (a *authFlags) setAuthenticator(c *server.Config, log hclog.Logger) error {
 		}
 	}
 	if a.mode == authTokens {
-		c.StoredUsers = &server.StoredUsers{FoundingFile: a.foundingFile, Attempts: attempts.Apart(), OtherUsers: func(name string) string {
+		c.StoredUsers = &server.StoredUsers{FoundingFile: a.foundingFile, Attempts: attempts.NewSeparate(), OtherUsers: func(name string) string {
 			switch {
 			case tokens != nil && tokens.HasUser(name):
 				return "this node's token file"

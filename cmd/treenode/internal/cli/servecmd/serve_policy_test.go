@@ -42,7 +42,7 @@ func TestMembersClaimByAuthMode(t *testing.T) {
 			if got := config.Policy.Allows(policy.WriteHolds, member, ""); got != c.want {
 				t.Errorf("%+v: allowed is %v", c, got)
 			}
-			if _, err := config.Policy.Look(true); err != nil {
+			if _, err := config.Policy.Poll(true); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -131,7 +131,7 @@ func (o *initOptions) parseNodes(cmd *cobra.Command) (nodes []setup.Node, err er
 		if err != nil {
 			return nil, cmdutil.Usagef("node %s: %w", text, err)
 		}
-		if other, found := confusable.Alike(name, names); found {
+		if other, found := confusable.FindSimilar(name, names); found {
 			render.Linef(cmd.ErrOrStderr(), "warning: %s", confusable.Describe("node", name, other))
 		}
 		nodes, names = append(nodes, n), append(names, name)

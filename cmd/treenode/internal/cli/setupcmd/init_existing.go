@@ -42,7 +42,7 @@ func (o *initOptions) handleExisting(cmd *cobra.Command, wanted []setup.Node) (e
 	if err != nil {
 		return true, err
 	}
-	if c.Answered() {
+	if c.HasResponded() {
 		if err := c.MarkFounded(); err != nil {
 			render.Linef(cmd.ErrOrStderr(), "warning: cannot record that the cluster has run: %v", err)
 		}
@@ -145,7 +145,7 @@ func (o *initOptions) howToAdd(cmd *cobra.Command, c *setup.Cluster, stage setup
 	case stage == setup.StageUnknown, holder >= 0 && len(c.Nodes) == 1:
 		return fmt.Sprintf("If the cluster holds nothing that you need, start again: run \"sudo treenode leave --delete-data --force\" on each machine that has joined, "+
 			"move %s away, and repeat this command with --ca-dir %s. Otherwise, see \"Add, renew and remove machines\" in docs/operating/install.md.\n%s", o.caDir, phrase.ShellQuote(o.caDir), setup.ArchivesWarning)
-	case !c.Answered():
+	case !c.HasResponded():
 		return "No node responds. Start the cluster, and repeat this command to learn how to add the node"
 	case holder >= 0:
 		return fmt.Sprintf("That is the address of %s. To rename the machine, run \"sudo treenode leave --delete-data\" on it, then the commands that it prints, and then:%s\n%s", c.Nodes[holder].Name, invite, setup.ArchivesWarning)

@@ -145,7 +145,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	stop := render.Progress(stderr, "asking the cluster")
 	inv, err := c.Invite(cmd.Context(), req)
 	stop()
-	if c.Answered() {
+	if c.HasResponded() {
 		setup.NoticeFounded(c.CA())
 	}
 	if client.IsUnknown(err) {
@@ -153,7 +153,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 			setup.Brief(err)), c.Save())
 	}
 	if err != nil {
-		return o.explain(err, name, before, c.Answered())
+		return o.explain(err, name, before, c.HasResponded())
 	}
 	if err := c.Save(); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	}
 	const elsewhere = "If the cluster runs on other nodes, name one with --endpoint, and invite again."
 	switch nodes := strings.Join(setup.Endpoints(inv.Nodes), ","); {
-	case c.Answered():
+	case c.HasResponded():
 	case inv.Founds():
 		render.Linef(stderr, "No cluster answers at %s. This invitation will create a new cluster, unless those nodes already have data.\n%s", nodes, elsewhere)
 	default:
@@ -183,7 +183,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 	if c.FoundingExpired() {
 		render.Linef(stderr, "If the cluster has never run, its first tokens have expired. Renew them, and invite again:\n  treenode init%s%s", nodeFlags(c.Nodes), o.flags)
 	}
-	if advice := o.restoredLoginAdvice(); advice != "" && c.Answered() && inv.Unconfirmed {
+	if advice := o.restoredLoginAdvice(); advice != "" && c.HasResponded() && inv.Unconfirmed {
 		render.Linef(stderr, "The cluster has not confirmed this invitation, so log in and invite %s again. %s", name, advice)
 	}
 	if inv.AgentToken == "" {
@@ -202,7 +202,7 @@ func (o *inviteOptions) invite(cmd *cobra.Command, c *setup.Cluster, req setup.I
 		switch {
 		case inv.Founds():
 			o.adviseInvitations(stderr, "The cluster forms only after the nodes that have already joined get the new list of nodes too:", others, inv.Nodes)
-		case nodeStays && c.Answered():
+		case nodeStays && c.HasResponded():
 			o.adviseNodes(stderr, inv, others)
 		default:
 			o.adviseInvitations(stderr, "Once "+name+" has joined, give the other machines the new list of nodes:", others, inv.Nodes)
@@ -354,7 +354,7 @@ func ownLogin(c *setup.Cluster) (login.Login, bool) {
 // in the user's own.
 func updateLogins(cmd *cobra.Command, c *setup.Cluster, before []setup.Node) error {
 	changed := !slices.Equal(before, c.Nodes)
-	if !changed && !c.Answered() {
+	if !changed && !c.HasResponded() {
 		return nil
 	}
 	own, found := ownLogin(c)

@@ -44,7 +44,7 @@ func (o *inviteOptions) readFiles(req *setup.InviteRequest) error {
 	switch {
 	case errors.As(err, new(*atrest.MissingKeyError)):
 		return cmdutil.Usagef("%s: %w: pass it with --encryption-key-file", o.restore, err)
-	case errors.Is(err, archive.ErrDamaged):
+	case errors.Is(err, archive.ErrCorrupt):
 		return &cmdutil.CodeError{Code: cmdutil.ExitCorrupt, Err: fmt.Errorf("%s: %w", o.restore, err)}
 	case err != nil:
 		return cmdutil.Usagef("%s: %w", o.restore, err)

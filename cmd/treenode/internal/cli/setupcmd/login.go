@@ -97,7 +97,7 @@ func (o *loginOptions) run(cmd *cobra.Command) error {
 	all, _ := login.LoadAll() // logging in replaces an unreadable file
 	switch {
 	case len(o.endpoints) > 0:
-		l, previous, err = o.withEndpoints(all, func(ca string, endpoints []string) bool { return setup.Answers(cmd.Context(), ca, endpoints) })
+		l, previous, err = o.withEndpoints(all, func(ca string, endpoints []string) bool { return setup.IsReachable(cmd.Context(), ca, endpoints) })
 	case o.status:
 		l, err = login.Load()
 	default:

@@ -88,7 +88,7 @@ func (o *options) run(ctx context.Context, s *session.Session) error {
 	draw := func(out io.Writer) error {
 		l := layout{wide: s.Wide || s.Format == "wide"}
 		warnings := formatWarnings(status.Warnings)
-		l.width, l.height = render.Room(out)
+		l.width, l.height = render.Dimensions(out)
 		if l.height > 0 {
 			l.height = max(1, l.height-strings.Count(warnings, "\n"))
 		}

@@ -67,7 +67,7 @@ func projectWarnings(ctx context.Context, s *session.Session, project string, us
 }
 
 func alikeWarning(kind, name string, known []string) []string {
-	if other, found := confusable.Alike(name, known); found {
+	if other, found := confusable.FindSimilar(name, known); found {
 		return []string{"warning: " + confusable.Describe(kind, name, other)}
 	}
 	return nil

@@ -2,9 +2,9 @@ package stall
 
 import "time"
 
-// Patience is how long callers wait for a Call. A file server that works responds within that time, and a renewal can
+// Timeout is how long callers wait for a Call. A file server that works responds within that time, and a renewal can
 // afford that delay.
-const Patience = 200 * time.Millisecond
+const Timeout = 200 * time.Millisecond
 
 // Call is a function that runs in the background, because it may stall.
 type Call struct {
@@ -14,7 +14,7 @@ type Call struct {
 
 // Start calls f in a new goroutine.
 func Start(f func()) *Call {
-	c := &Call{done: make(chan struct{}), deadline: time.Now().Add(Patience)}
+	c := &Call{done: make(chan struct{}), deadline: time.Now().Add(Timeout)}
 	go func() {
 		defer close(c.done)
 		f()
@@ -22,7 +22,7 @@ func Start(f func()) *Call {
 	return c
 }
 
-// Wait returns when the function has returned, and at the latest Patience after its start.
+// Wait returns when the function has returned, and at the latest Timeout after its start.
 func (c *Call) Wait() {
 	select {
 	case <-c.done:

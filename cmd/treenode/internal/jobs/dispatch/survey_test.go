@@ -72,9 +72,9 @@ func TestSurveyAcceptsAMissingProgramOnlyIfItIsDue(t *testing.T) {
 			if (err == nil) != due || s.ProgramIsDue != due || (len(s.Eligible) == 2) != due {
 				t.Errorf("got %+v and the error %v, want both machines eligible: %t", s, err, due)
 			}
-			f.ForgetLacks()
+			f.ForgetMissingPaths()
 			if got := f.leftOut(); len(got) > 0 {
-				t.Errorf("got %q after ForgetLacks, want no machine left out", got)
+				t.Errorf("got %q after ForgetMissingPaths, want no machine left out", got)
 			}
 		}
 	})

@@ -21,8 +21,8 @@ type Reader struct {
 	Tail *int
 	// IsHere reports whether a name is that of this machine.
 	IsHere func(machine string) bool
-	// Say tells the user where the output comes from, or that it may be incomplete.
-	Say func(text string)
+	// Notify tells the user where the output comes from, or that it may be incomplete.
+	Notify func(text string)
 	// Progress shows a progress message until stop is called.
 	Progress func(what string) (stop func())
 
@@ -74,7 +74,7 @@ func (r *Reader) findParts(ctx context.Context, j *wire.Job) (err error) {
 	if local.open(ctx, true) != nil || !(strings.Contains(j.Log, j.ID) || local.has(dispatch.SubmittedMarker(j.ID))) {
 		return err
 	}
-	r.Say(fmt.Sprintf("warning: %v. This is the local file of that path", err))
+	r.Notify(fmt.Sprintf("warning: %v. This is the local file of that path", err))
 	r.parts = []*part{local}
 	return nil
 }
@@ -87,7 +87,7 @@ func (r *Reader) open(ctx context.Context, p *part, local bool) error {
 		return err
 	}
 	if _, err := os.Stat(p.path); err != nil { // the user would look for the file here in vain
-		r.Say(treeview.Printable("reading " + p.path + " on " + p.machine))
+		r.Notify(treeview.Printable("reading " + p.path + " on " + p.machine))
 	}
 	return nil
 }
@@ -122,13 +122,13 @@ func (r *Reader) addSecond(ctx context.Context, j *wire.Job, firstErr error) err
 		p.close()
 		return nil
 	case err != nil && firstErr == nil && !firstIsWaiters:
-		r.Say(fmt.Sprintf("warning: %v. This is the file on %s", p.unreadable(j.ID, err), j.Host))
+		r.Notify(fmt.Sprintf("warning: %v. This is the file on %s", p.unreadable(j.ID, err), j.Host))
 		return nil
 	case err != nil:
 		return p.unreadable(j.ID, err)
 	case firstErr != nil:
 		if !p.has(submitted) {
-			r.Say(fmt.Sprintf("warning: the lines from before the job's start are missing: %v", firstErr))
+			r.Notify(fmt.Sprintf("warning: the lines from before the job's start are missing: %v", firstErr))
 		}
 	case !firstIsWaiters: // somebody has emptied or replaced the first file
 		r.Close()

@@ -152,7 +152,7 @@ func (b *facts) addProvider(p tree.Provider) {
 			common.operatorCordon = true
 			b.settings[cordonKey(above.Name())] = 1
 		}
-		if pulse, ok := above.Pulse(); ok {
+		if pulse, ok := above.Heartbeat(); ok {
 			common.watched, common.silent = true, pulse.SilentSince != 0
 		}
 	}

@@ -116,10 +116,10 @@ func (f file) key() (atrest.Ref, error) {
 		return atrest.Ref{}, err
 	}
 	defer in.Close() //nolint:errcheck // opened for reading only
-	head, err := io.ReadAll(io.LimitReader(in, int64(atrest.StreamHeadMax)))
+	head, err := io.ReadAll(io.LimitReader(in, int64(atrest.MaxStreamHeaderLen)))
 	if err != nil {
 		return atrest.Ref{}, err
 	}
-	ref, _, _, err := atrest.StreamHead(head)
+	ref, _, _, err := atrest.ParseStreamHeader(head)
 	return ref, err
 }

@@ -174,7 +174,7 @@ func (k *Keeper) scan(own series) ([]file, error) {
 	if keys := k.config.Keys.Keys(); keys != nil {
 		for _, f := range files {
 			// No key helps with an unreadable file, and a key that is already gone cannot be retained.
-			if ref, err := f.key(); err == nil && keys.Need(f.path, ref) == nil {
+			if ref, err := f.key(); err == nil && keys.Require(f.path, ref) == nil {
 				found.keys = append(found.keys, ref)
 			}
 		}

@@ -67,7 +67,7 @@ func newConfig(t *testing.T) Config {
 	t.Helper()
 	look := func(string) (disk.Space, error) { return disk.Space{Free: 1 << 30, Total: 1 << 30}, nil }
 	return Config{
-		Disk:   disk.Disk{Dir: filepath.Join(t.TempDir(), "backups"), Reserve: testReserve, Look: look},
+		Disk:   disk.Disk{Dir: filepath.Join(t.TempDir(), "backups"), Reserve: testReserve, ReadSpace: look},
 		NodeID: "n1", Logger: hclog.NewNullLogger(),
 	}
 }
@@ -167,7 +167,7 @@ func TestLackOfSpace(t *testing.T) {
 		c, node := newConfig(t), newNode(t)
 		runFor(t, c, node, 30*time.Minute)
 		freed := time.Now().Add(time.Hour)
-		c.Disk.Look = func(string) (disk.Space, error) {
+		c.Disk.ReadSpace = func(string) (disk.Space, error) {
 			if time.Now().Before(freed) {
 				return disk.Space{Free: 2*testReserve + 100, Total: 1 << 30}, nil // enough to start an archive
 			}
@@ -204,7 +204,7 @@ func TestMetrics(t *testing.T) {
 		want(New(c), 0, 0)
 		first := float64(time.Now().Unix())
 		want(runFor(t, c, node, 30*time.Minute), first, 0)
-		c.Disk.Look = func(string) (disk.Space, error) { return disk.Space{Total: 1 << 30}, nil }
+		c.Disk.ReadSpace = func(string) (disk.Space, error) { return disk.Space{Total: 1 << 30}, nil }
 		want(runFor(t, c, node, time.Hour), first, 1)
 	})
 }
@@ -212,8 +212,8 @@ func TestMetrics(t *testing.T) {
 func TestCorruptArchiveIsDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newConfig(t)
-		look := c.Disk.Look
-		c.Disk.Look = func(dir string) (disk.Space, error) { // called before each write
+		look := c.Disk.ReadSpace
+		c.Disk.ReadSpace = func(dir string) (disk.Space, error) { // called before each write
 			f, err := os.OpenFile(filepath.Join(dir, names(t, c)[0]), os.O_WRONLY, 0)
 			check(t, err)
 			_, err = f.WriteAt([]byte("X"), 0)
@@ -278,8 +278,8 @@ func TestEncryption(t *testing.T) {
 			t.Errorf("without keys: got %v, want a missing key", err)
 		}
 		for _, length := range []int{20, len(file) - 1} {
-			if _, _, err := sealedarchive.Read(bytes.NewReader(file[:length]), keys); !errors.Is(err, archive.ErrDamaged) {
-				t.Errorf("the first %d bytes: got %v, want %v", length, err, archive.ErrDamaged)
+			if _, _, err := sealedarchive.Read(bytes.NewReader(file[:length]), keys); !errors.Is(err, archive.ErrCorrupt) {
+				t.Errorf("the first %d bytes: got %v, want %v", length, err, archive.ErrCorrupt)
 			}
 		}
 

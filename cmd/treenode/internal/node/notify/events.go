@@ -101,7 +101,7 @@ func (s *scan) addIdleNotices(state *tree.State, now tree.Time) {
 
 func (s *scan) addSilentHosts(state *tree.State, silence cluster.Silence) {
 	var interval time.Duration // heartbeats are staggered, so the machines of one power cut fall silent within this time
-	for host, pulse := range state.Pulses() {
+	for host, pulse := range state.Heartbeats() {
 		interval = time.Duration(pulse.Every) * time.Second
 		if pulse.SilentSince != 0 && !isInMaintenance(host) {
 			s.add(event{key: eventKey{kind: silentHost, subject: host.UUID()}, text: literal(host.Name()), spread: interval})
@@ -140,7 +140,7 @@ func (s *scan) addBrokenGPUs(state *tree.State) {
 // machineOf returns the provider at or above p whose agent has sent heartbeats. If there is none, it returns p and false.
 func machineOf(p tree.Provider) (tree.Provider, bool) {
 	for above, ok := p, true; ok; above, ok = above.Parent() {
-		if _, hasAgent := above.Pulse(); hasAgent {
+		if _, hasAgent := above.Heartbeat(); hasAgent {
 			return above, true
 		}
 	}

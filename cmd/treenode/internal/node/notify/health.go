@@ -47,7 +47,7 @@ func (s *scan) addDisk(node string, stats *cluster.Stats) {
 	low, critical := eventKey{kind: fullDisk}, eventKey{kind: fullDisk, version: 1}
 	space := stats.Disk.Space
 	text := fmt.Sprintf("%s is nearly full: %d MiB (%d%%) are free", literal(node), space.Free>>20, 100*space.Free/max(1, space.Total))
-	rejectsWrites := stats.Disk.Lacking || stats.Down == "disk"
+	rejectsWrites := stats.Disk.IsLow || stats.Down == "disk"
 	if rejectsWrites {
 		text = literal(node) + " is full or read-only, so the node accepts no changes"
 	}

@@ -57,7 +57,7 @@ func TestFollowerReportsItsDisk(t *testing.T) {
 	l.expectLongSilence()
 	setFree(100)
 	l.expectLongSilence()
-	l.status.Disk.Lacking = true
+	l.status.Disk.IsLow = true
 	l.expect(message("full or read-only, so the node accepts no changes"))
 }
 

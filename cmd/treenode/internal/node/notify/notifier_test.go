@@ -244,7 +244,7 @@ func TestPowerCutMakesOneMessage(t *testing.T) {
 		if number == 2 {
 			l.apply(tree.CordonProvider{Provider: host, Reason: "new fans"})
 		}
-		l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{15: number}, Every: 60, SilentSince: l.Now()}}})
+		l.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{15: number}, Every: 60, SilentSince: l.Now()}}})
 		l.pass(30 * time.Second)
 	}
 	l.expect("Administrators: no heartbeats arrive from `gpu-1`, `gpu-3`. No new job starts there. See `treenode doctor`.")
@@ -271,7 +271,7 @@ func TestBrokenGPUIsReportedOnceUnlessItWasRepaired(t *testing.T) {
 func TestVanishedGPU(t *testing.T) {
 	l := newLab(t)
 	host, withoutAgent := l.addGPU(1), l.addGPU(2)
-	l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{15: 1}, Every: 60}}})
+	l.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{15: 1}, Every: 60}}})
 	dead, other := l.addGPU(3), l.addGPU(4)
 	l.apply(tree.MoveProvider{Provider: dead, Parent: host}, tree.MoveProvider{Provider: other, Parent: withoutAgent})
 	l.expect()
@@ -347,7 +347,7 @@ func TestGPUsWithOneFaultAreCountedByMachine(t *testing.T) {
 	l := newLab(t)
 	for _, number := range []byte{10, 20} {
 		host := l.addGPU(number)
-		l.apply(tree.SetPulses{Pulses: []tree.PulseOf{{Provider: tree.UUID{15: number}, Every: 60}}})
+		l.apply(tree.SetHeartbeats{Heartbeats: []tree.HeartbeatOf{{Provider: tree.UUID{15: number}, Every: 60}}})
 		for i := range byte(8) {
 			card := l.addGPU(number + 1 + i)
 			l.apply(tree.MoveProvider{Provider: card, Parent: host}, tree.CordonProvider{Provider: card, Reason: tree.AgentReason + gpu.Missing})

@@ -13,7 +13,7 @@ func newBackups(c Config, keys *keyManager) *autobackup.Keeper {
 		return nil
 	}
 	return autobackup.New(autobackup.Config{
-		Disk:               disk.Disk{Dir: c.BackupDir, Reserve: c.DiskReserve, Look: disk.SpaceOf},
+		Disk:               disk.Disk{Dir: c.BackupDir, Reserve: c.DiskReserve, ReadSpace: disk.SpaceOf},
 		NodeID:             c.NodeID,
 		Keys:               keys.ringOrNil(),
 		AwaitAdministrator: c.storedTokens != nil && c.storedTokens.hasFoundingUsers,

@@ -39,7 +39,7 @@ func policyRejectedGauge(p *policy.Policy) prometheus.Collector {
 		Name: "treenode_policy_refused",
 		Help: "Whether the current policy files were rejected, so that the previous rules are still in effect.",
 	}, func() float64 {
-		if p.Trouble() != "" {
+		if p.ReloadFailure() != "" {
 			return 1
 		}
 		return 0

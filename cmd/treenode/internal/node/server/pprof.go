@@ -43,7 +43,7 @@ func servePprof(c Config) (*http.Server, error) {
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	s := &http.Server{
 		Handler: newAccess(c, listener.Addr(), nil).guard(mux, nil), ConnContext: withOtherUser,
-		ReadHeaderTimeout: pprofConnectionTimeout, ReadTimeout: pprofConnectionTimeout, MaxHeaderBytes: HeadBytes,
+		ReadHeaderTimeout: pprofConnectionTimeout, ReadTimeout: pprofConnectionTimeout, MaxHeaderBytes: MaxHeaderBytes,
 		Addr: listener.Addr().String(),
 	}
 	go func() {

@@ -6,9 +6,9 @@ import (
 	"unicode"
 )
 
-// Alike groups names that differ only in case or white space. The old service's
+// GroupSimilar groups names that differ only in case or white space. The old service's
 // database may have treated such names as equal, but here they are distinct.
-func Alike(names []string) [][]string {
+func GroupSimilar(names []string) [][]string {
 	groups := map[string][]string{}
 	for _, name := range names {
 		key := strings.Map(func(r rune) rune {
@@ -30,11 +30,11 @@ func Alike(names []string) [][]string {
 	return alike
 }
 
-// Alike applies the function Alike to the provider names.
-func (c *Contents) Alike() [][]string {
+// SimilarNames applies GroupSimilar to the provider names.
+func (c *Contents) SimilarNames() [][]string {
 	names := make([]string, len(c.Providers))
 	for i, p := range c.Providers {
 		names[i] = p.Name
 	}
-	return Alike(names)
+	return GroupSimilar(names)
 }

@@ -22,20 +22,20 @@ func (k *keptClaim) hasProvider(provider tree.UUID) bool {
 	return k != nil && slices.ContainsFunc(k.allocations, func(a tree.AllocationOf) bool { return a.Provider.UUID == provider })
 }
 
-// holdsByChance reports whether holder is the claim itself, and has an id only because the searched state had to
+// holdsProvisionally reports whether holder is the claim itself, and has an id only because the searched state had to
 // pick one for an added amount. k may be nil.
-func (k *keptClaim) holdsByChance(holder tree.UUID, p tree.Provider, class string, id idset.ID) bool {
+func (k *keptClaim) holdsProvisionally(holder tree.UUID, p tree.Provider, class string, id idset.ID) bool {
 	return k != nil && holder == k.consumer && !slices.ContainsFunc(k.allocations, func(a tree.AllocationOf) bool {
 		return a.Provider.UUID == p.UUID() && a.Class == class && slices.Contains(slices.Collect(a.IDs.All), id)
 	})
 }
 
-// Kept returns the names of the providers beside which an amendment has found no room.
-func (e *NoRoom) Kept() (names []string) {
-	if e.Request.beside == nil {
+// KeptProviders returns the names of the providers beside which an amendment has found no room.
+func (e *NoRoom) KeptProviders() (names []string) {
+	if e.Request.kept == nil {
 		return nil
 	}
-	for _, a := range e.Request.beside.allocations {
+	for _, a := range e.Request.kept.allocations {
 		p, _ := e.State.Find(a.Provider)
 		names = append(names, p.Name())
 	}
@@ -105,8 +105,8 @@ func canUseAll(s *tree.State, top tree.Provider, needed []*neededProvider) bool 
 	return true
 }
 
-// standsBeside reports whether a machine can use all that is kept, and is not one that the claim leaves.
-func (m *machinePlan) standsBeside(top tree.Provider) bool {
+// canUseKept reports whether a machine can use all that is kept, and is not one that the claim leaves.
+func (m *machinePlan) canUseKept(top tree.Provider) bool {
 	whole := top
 	if m.hasBelow && top == m.below {
 		whole = m.machineAround(top)
