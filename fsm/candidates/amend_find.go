@@ -35,7 +35,7 @@ func (m *amender) markSource() (err error) {
 
 // markedMachineOf returns the marked machine that contains p, or the zero Provider.
 func markedMachineOf(p tree.Provider) tree.Provider {
-	return new(topmostCache).find(p, func(up tree.Provider) bool { return machinemark.IsMarked(up.HasTrait) })
+	return topmost(p, func(up tree.Provider) bool { return machinemark.IsMarked(up.HasTrait) })
 }
 
 // onlyMachine returns the claim's one marked machine, or else its one provider that is not shared. Anything

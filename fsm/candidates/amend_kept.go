@@ -155,7 +155,7 @@ func (m *machinePlan) machineAround(p tree.Provider) tree.Provider {
 	if m.treeIsMachine {
 		return p.Root()
 	}
-	if top := new(topmostCache).find(p, m.isMarked); top.Exists() {
+	if top := topmost(p, m.isMarked); top.Exists() {
 		return top
 	}
 	for up, ok := p.Parent(); ok && m.useUnmarked && !anyInSubtree(up, m.isMarked); up, ok = up.Parent() {

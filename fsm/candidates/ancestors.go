@@ -10,14 +10,18 @@ import (
 // against deep trees.
 const ordinaryDepth = 8
 
+// topmost returns the highest among p and its ancestors for which has is true, or the zero Provider.
+func topmost(p tree.Provider, has func(tree.Provider) bool) tree.Provider {
+	return new(topmostCache).find(p, has)
+}
+
 // topmostCache remembers the results of long walks to the root, so that asking about
 // every provider of a chain takes linear time. The zero value is ready for use.
 type topmostCache struct {
 	known map[tree.Provider]tree.Provider
 }
 
-// find returns the highest among p and its ancestors for which has is true, or the
-// zero Provider. has must be the same condition in every call.
+// find is like topmost. has must be the same condition in every call.
 func (c *topmostCache) find(p tree.Provider, has func(tree.Provider) bool) (top tree.Provider) {
 	path := make([]tree.Provider, 0, ordinaryDepth)
 	for more := true; more; p, more = p.Parent() {

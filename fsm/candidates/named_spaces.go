@@ -17,10 +17,7 @@ const maxSpacesInError = 20
 
 // spaceOf returns the name of the space of a pool. Numbers that name none count as one space.
 func (n namedAmount) spaceOf(pool tree.Provider) string {
-	if n.ids[0].IsNumber() {
-		return cmp.Or(pool.Space(n.class), "(none)")
-	}
-	return cmp.Or(pool.Space(n.class), "default")
+	return cmp.Or(pool.IDs(n.class).Space(pool.Space(n.class)), "(none)")
 }
 
 // inOneSpace returns those of an amount's pools that are in the only space from which r can take it. It returns none if r
