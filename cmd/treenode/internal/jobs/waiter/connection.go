@@ -1,7 +1,6 @@
 package waiter
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -90,13 +89,6 @@ func (cs *clients) get(ctx context.Context, c *Connection, user string) (*shared
 	}
 	shared.users++
 	return shared, nil
-}
-
-// keptToken returns Client.KeptToken for a connection that is in use.
-func (cs *clients) keptToken(c *Connection) func() string {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	return cmp.Or(cs.byKey[c.key()], new(sharedClient)).keptToken
 }
 
 func (cs *clients) put(key string) {

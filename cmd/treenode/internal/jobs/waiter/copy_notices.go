@@ -60,7 +60,7 @@ func (a *admission) warnOfSpreadResults(ctx context.Context) {
 	o, reports := *a.Orders[0], a.surveys[0].Reports
 	o.Machines = a.ResultMachines
 	if o.Job.Copy != nil && slices.ContainsFunc(o.Machines, func(m dispatch.Machine) bool { return reports[m.Name] == nil }) {
-		reports = a.server.newFleet(ctx, &o, a.client.Client).Inspect(ctx, projectcopy.Query{})
+		reports = a.server.newFleet(ctx, &o, a.client).Inspect(ctx, projectcopy.Query{})
 	}
 	for _, m := range o.Machines {
 		if report := reports[m.Name]; report != nil && !report.Shared {

@@ -61,7 +61,7 @@ func (a *admission) checkRequest(ctx context.Context, o *Order, shape string) er
 // checkRoom returns an error unless a job that does not wait would get its claim now.
 func (a *admission) checkRoom(ctx context.Context, o *Order) error {
 	a.server.awaitTurns() // the user's earlier jobs come first
-	avoided, err := a.server.newFleet(ctx, o, a.client.Client).Avoided()
+	avoided, err := a.server.newFleet(ctx, o, a.client).Avoided()
 	if err != nil {
 		return err
 	}
