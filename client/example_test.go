@@ -121,8 +121,7 @@ func ExampleClient_Txn() {
 
 	// The host's generation has changed since.
 	_, err = c.Txn(ctx, txn)
-	var failed *client.Error
-	if errors.As(err, &failed) && failed.Code == client.CodeConflict {
+	if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == client.CodeConflict {
 		conflict := failed.Conflicts[0]
 		fmt.Printf("conflict: generation %d, not %d\n", *conflict.Have, *conflict.Want)
 	}

@@ -93,7 +93,7 @@ func testCloseCompletes(t *testing.T, last func(context.Context, *testNode) erro
 		select {
 		case err := <-answers:
 			// The state machine may have applied some of them.
-			if e := new(cluster.Error); errors.As(err, &e) && e.Code != cluster.CodeOutcomeUnknown {
+			if e, ok := errors.AsType[*cluster.Error](err); ok && e.Code != cluster.CodeOutcomeUnknown {
 				t.Errorf("answered with %v, want %s", err, cluster.CodeOutcomeUnknown)
 			}
 		case <-late:

@@ -133,8 +133,7 @@ func TestFailedWritePoisons(t *testing.T) {
 				}
 				inner.inject(injected)
 				first := write(s)
-				var failed *WriteError
-				if !errors.As(first, &failed) || failed.Op != op {
+				if failed, ok := errors.AsType[*WriteError](first); !ok || failed.Op != op {
 					t.Fatalf("got %v", first)
 				}
 				if name == "error" && !errors.Is(first, errDisk) {

@@ -81,8 +81,7 @@ func fullDisk(path string) int {
 			stored++
 		}
 	}
-	var failed *WriteError
-	if !errors.As(err, &failed) || len(reported.all()) != 1 {
+	if _, ok := errors.AsType[*WriteError](err); !ok || len(reported.all()) != 1 {
 		return complain(err)
 	}
 	fmt.Fprintln(os.Stdout, err)
@@ -128,8 +127,7 @@ func TestNoPermission(t *testing.T) {
 	}
 	for _, path := range []string{filepath.Join(readOnly, "raft.db"), foreign} {
 		err := asNobody(t, func() error { _, err := openForTest(path, Options{}); return err })
-		var open *OpenError
-		if !errors.As(err, &open) || !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), path) {
+		if _, ok := errors.AsType[*OpenError](err); !ok || !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), path) {
 			t.Errorf("got %v", err)
 		}
 	}

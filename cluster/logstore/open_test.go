@@ -42,8 +42,7 @@ func TestLocked(t *testing.T) {
 		start := time.Now()
 		_, err := openForTest(path, Options{Engine: engine})
 		took := time.Since(start)
-		var open *OpenError
-		if !errors.As(err, &open) || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
+		if _, ok := errors.AsType[*OpenError](err); !ok || !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), path) {
 			t.Fatalf("Open() of a locked store: got error %v, want an OpenError that wraps ErrLocked and names %s", err, path)
 		}
 		if took > 3*time.Second {

@@ -83,8 +83,7 @@ func TestPEMErrors(t *testing.T) {
 		"text":                 {"none", "f: this is not a PEM file"},
 	} {
 		_, err := input.Certificates("f", []byte(c.text))
-		var inputErr *input.Error
-		if !errors.As(err, &inputErr) || !strings.Contains(err.Error(), c.want) {
+		if _, ok := errors.AsType[*input.Error](err); !ok || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

@@ -44,7 +44,7 @@ func main() {
 		return
 	}
 	fmt.Fprintln(os.Stderr, "ageing:", err)
-	if unsupported := new(stage.UnsupportedError); errors.As(err, &unsupported) {
+	if _, ok := errors.AsType[*stage.UnsupportedError](err); ok {
 		os.Exit(exitUnable)
 	}
 	os.Exit(exitFailed)

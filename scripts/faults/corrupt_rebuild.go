@@ -60,7 +60,7 @@ func (r *run) quarantineDirs(node int) ([]string, error) {
 // isCorrupt reports whether "treenode inspect" finds corruption in a stopped node's directory.
 func (r *run) isCorrupt(ctx context.Context, node int) (bool, error) {
 	i, err := r.inspect(ctx, r.fleet.DataDir(node))
-	if exit := new(exec.ExitError); errors.As(err, &exit) && exit.Exited() {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
 		return true, nil // it cannot even open the directory
 	}
 	return len(i.Damage) > 0, err

@@ -220,8 +220,7 @@ func (r *run) work(ctx context.Context) error {
 		loadErr = load.Run(loadCtx, r.loadConfig())
 	}()
 	err := r.schedule(ctx)
-	var unhealthy *unhealthyError
-	if errors.As(err, &unhealthy) {
+	if unhealthy, ok := errors.AsType[*unhealthyError](err); ok {
 		r.unhealthy, err = unhealthy, nil
 		r.healed = r.rec.Now()
 	}

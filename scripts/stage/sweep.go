@@ -20,13 +20,13 @@ func abandoned(name string) bool {
 	if !ok {
 		return false
 	}
-	i := strings.IndexByte(rest, 'r')
-	if i < 0 {
+	pid, _, ok := strings.Cut(rest, "r")
+	if !ok {
 		return false
 	}
-	if _, err := strconv.Atoi(rest[:i]); err != nil {
+	if _, err := strconv.Atoi(pid); err != nil {
 		return false
 	}
-	_, err := os.Stat("/proc/" + rest[:i])
+	_, err := os.Stat("/proc/" + pid)
 	return os.IsNotExist(err)
 }

@@ -32,7 +32,7 @@ func Ready(check func(context.Context) error, note func() (warning, code string)
 		defer cancel()
 		if err := check(ctx); err != nil {
 			unavailable := wire.Ready{Status: "unavailable", Reason: err.Error(), TroubleCode: string(fault.Marked(err))}
-			if cause := new(cluster.Error); errors.As(err, &cause) {
+			if cause, ok := errors.AsType[*cluster.Error](err); ok {
 				unavailable.Code = wire.Code(cause.Code)
 			}
 			respond(w, http.StatusServiceUnavailable, unavailable)

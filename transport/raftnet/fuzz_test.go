@@ -41,8 +41,7 @@ func FuzzHandshakeReply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := bytes.NewReader(b)
 		err := readHandshakeReply(r)
-		var rejected *peer.Error
-		if errors.As(err, &rejected) && (rejected.Code == statusOK || len(rejected.Message) > 3*maxMessageLen) {
+		if rejected, ok := errors.AsType[*peer.Error](err); ok && (rejected.Code == statusOK || len(rejected.Message) > 3*maxMessageLen) {
 			t.Errorf("%q was read as %+v", b, rejected)
 		}
 		if err == nil && len(b)-r.Len() < handshakeReplyLen {

@@ -155,8 +155,7 @@ func (g *Gate) EnsureReadable(ctx context.Context, cmd fsm.Command) error {
 		return nil
 	}
 	err := g.raise(ctx, level)
-	var e *errs.Error
-	if errors.As(err, &e) && e.Code == errs.OutcomeUnknown {
+	if e, ok := errors.AsType[*errs.Error](err); ok && e.Code == errs.OutcomeUnknown {
 		// Only the level entry's outcome is unknown. The command was not proposed, so it can be
 		// retried.
 		return errs.New(errs.NoLeader, e, "cannot tell yet whether all members support the log format that this change needs; try again")

@@ -190,8 +190,7 @@ func toPeerError(err error) *peer.Error {
 // unsupportedError converts the error for a forwarded command that some member cannot decode. It
 // replaces errs.NotReady, which the follower would take as a change of leader.
 func unsupportedError(err error) error {
-	var e *errs.Error
-	if errors.As(err, &e) && e.Code == errs.NotReady {
+	if e, ok := errors.AsType[*errs.Error](err); ok && e.Code == errs.NotReady {
 		return &peer.Error{Code: peer.CodeNotRead, Message: e.Text()}
 	}
 	return err

@@ -98,7 +98,7 @@ func (r *Replica) stoppedError() *errs.Error {
 // codeOfFailure distinguishes a node that must stay halted from one that will come
 // back, if necessary by recovering corrupt data from the other copies.
 func codeOfFailure(cause error) errs.Code {
-	if halt := new(fsm.Halt); errors.As(cause, &halt) {
+	if _, ok := errors.AsType[*fsm.Halt](cause); ok {
 		return errs.Halted
 	}
 	return errs.NotReady

@@ -215,8 +215,7 @@ func TestFindsUsersWithoutServiceRole(t *testing.T) {
 	}
 	forbidden = true
 	_, err = l.UsersWithoutServiceRole(context.Background(), k.Client())
-	var keystoneErr *Error
-	if !errors.As(err, &keystoneErr) || keystoneErr.Status != 403 || keystoneErr.Detail != "You are not authorized" {
+	if keystoneErr, ok := errors.AsType[*Error](err); !ok || keystoneErr.Status != 403 || keystoneErr.Detail != "You are not authorized" {
 		t.Errorf("error %v", err)
 	}
 }

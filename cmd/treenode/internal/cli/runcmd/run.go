@@ -97,8 +97,7 @@ func MapError(cmd *cobra.Command, err error) error {
 	if attach, _ := cmd.Flags().GetBool(attachFlag); !attach && cmd.CommandPath() != "treenode run" { // most commands lack the flag
 		return err
 	}
-	var coded *cmdutil.CodeError
-	if errors.As(err, &coded) && coded.Code >= ExitNoRoom {
+	if coded, ok := errors.AsType[*cmdutil.CodeError](err); ok && coded.Code >= ExitNoRoom {
 		return err
 	}
 	return &cmdutil.CodeError{Code: ExitFailed, Err: err}
