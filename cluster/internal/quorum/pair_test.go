@@ -118,9 +118,9 @@ func TestFollowerConfirmsNoOtherCall(t *testing.T) {
 		q.Identify("0", nil, notNode2)
 		servers, _ := c.Servers()
 		for name, call := range map[string]func() error{
-			"Answer":  func() error { _, err := q.ConfirmedIndex(t.Context()); return err },
-			"Confirm": func() error { return q.Confirm(t.Context()) },
-			"Without": func() error { return q.ConfirmWithout(t.Context(), leaderTerm, servers, "2") },
+			"ConfirmedIndex": func() error { _, err := q.ConfirmedIndex(t.Context()); return err },
+			"Confirm":        func() error { return q.Confirm(t.Context()) },
+			"ConfirmWithout": func() error { return q.ConfirmWithout(t.Context(), leaderTerm, servers, "2") },
 		} {
 			done := make(chan error)
 			go func() { done <- call() }()

@@ -113,10 +113,10 @@ func TestOnlyCurrentLeaderConfirms(t *testing.T) {
 			q := New(&c.leader, &c.leader)
 			servers, _ := q.Servers()
 			got := map[string]error{}
-			_, got["Answer"] = q.ConfirmedIndex(t.Context())
+			_, got["ConfirmedIndex"] = q.ConfirmedIndex(t.Context())
 			c.leader.indexRead = false
 			got["Confirm"] = q.Confirm(t.Context())
-			got["Without"] = q.ConfirmWithout(t.Context(), leaderTerm, servers, "2")
+			got["ConfirmWithout"] = q.ConfirmWithout(t.Context(), leaderTerm, servers, "2")
 			for call, err := range got {
 				if (err == nil) != c.want {
 					t.Errorf("%s: %s() = %v; want success: %t", c.name, call, err, c.want)
