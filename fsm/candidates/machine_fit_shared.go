@@ -48,24 +48,36 @@ func (f *machineFiller) enterWithFewPools(top tree.Provider) bool {
 	return true
 }
 
-// replaceShortPools must follow the claims on a machine of enterWithFewPools.
-func (f *machineFiller) replaceShortPools() {
+// loadPoolsAgain loads the current machine with the pools that replace those which it has used up.
+func (f *machineFiller) loadPoolsAgain(top tree.Provider) bool {
+	ok := f.view.enter(top, f.omit)
+	f.roomsBefore = append(f.roomsBefore[:0], f.view.nodeRooms...)
+	return ok
+}
+
+// replaceShortPools must follow the claims on a machine of enterWithFewPools. It reports whether so many pools have run
+// short that the next load selects others.
+func (f *machineFiller) replaceShortPools() bool {
 	v := f.view
 	for i, n := range v.nodes {
 		if !n.provider.HasTraitNumber(v.sharingTrait) {
 			continue
 		}
 		v.loadRooms(n.provider, v.rooms)
+		before := f.roomsBefore[i*len(v.classes):][:len(v.classes)]
 		for c, wanted := range v.wanted {
-			if v.rooms[c].Free < min(wanted, f.roomsBefore[i*len(v.classes)+c].Free) {
+			if v.rooms[c].Free < min(wanted, before[c].Free) {
 				f.shortPools++
 			}
 		}
+		copy(before, v.rooms) // so that another call does not count them again
 	}
-	if f.shortPools > sparePools {
-		f.shortPools = 0
-		clear(v.fewShared)
+	if f.shortPools <= sparePools {
+		return false
 	}
+	f.shortPools = 0
+	clear(v.fewShared)
+	return true
 }
 
 // isAnyClassUsedUp reports whether all providers together have too little of some class left for another claim.

@@ -150,3 +150,18 @@ func BenchmarkExplainAmongSharedPools(b *testing.B) {
 		}
 	}
 }
+
+// The group needs both classes from one pool, so each pool serves one claim, although their sums suggest many more.
+func TestFitReplacesThePoolsThatOneMachineUsesUp(t *testing.T) {
+	const cpus, disk = 90, "DISK_GB"
+	w := world{{name: "host", inventories: []testInventory{{class: "VCPU", total: cpus}}, traits: []string{computeNodeTrait}, aggregates: []int{0}}}
+	for i := range int64(2 * cpus) {
+		inventories := []testInventory{{class: anAddress.Class, total: 100, used: 99 * (i % 2)}, {class: disk, total: 100, used: 99 * (1 - i%2)}}
+		w = w.addLike(&testProvider{inventories: inventories, traits: []string{sharingTrait}, aggregates: []int{0}}, "", 1)
+	}
+	r := onMachine(newGroup("", Resource{"VCPU", 1}), newGroup("_1", anAddress, Resource{disk, 1}))
+	want := FitCount{Times: cpus, Exact: true, Trees: 1, Ends: "VCPU"}
+	if got, err := Fit(w.state(t), &r); err != nil || *got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
