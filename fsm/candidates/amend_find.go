@@ -192,7 +192,7 @@ func (m *amender) search(s *tree.State, r Request) error {
 			continue
 		}
 		found.sortByGroup()
-		allocations, _ := inEmptiestPools(s, &r, r.AllocationsOf(&found))
+		allocations := inEmptiestPools(s, &r, r.AllocationsOf(&found))
 		if err := m.checkSecondCopy(allocations); err != nil {
 			return err
 		}

@@ -29,21 +29,21 @@ func (c *Candidate) sortByGroup() {
 }
 
 // inEmptiestPools replaces each numbered pool by the equal one with the most free ids, so that released ids rest.
-// It reports whether it has replaced any. The allocations of each provider must be adjacent.
-func inEmptiestPools(s *tree.State, r *Request, found []tree.AllocationOf) (all []tree.AllocationOf, swapped bool) {
-	all = found
+// The allocations of each provider must be adjacent.
+func inEmptiestPools(s *tree.State, r *Request, found []tree.AllocationOf) []tree.AllocationOf {
+	all := found
 	for from, to := 0, 0; from < len(all) && s.HasIDs(); from = to {
 		for to < len(all) && all[to].Provider == all[from].Provider {
 			to++
 		}
 		if pool, ok := emptierPool(s, r, all, all[from:to]); ok {
-			all, swapped = slices.Clone(all), true
+			all = slices.Clone(all)
 			for i := from; i < to; i++ {
 				all[i].Provider = tree.ByUUID(pool.UUID())
 			}
 		}
 	}
-	return all, swapped
+	return all
 }
 
 // emptierPool returns the emptiest equal pool for part, which is what a claim with all allocations takes of one provider.

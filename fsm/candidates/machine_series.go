@@ -145,8 +145,8 @@ func (v *machineView) fullestFirst(subtree int32) (children []int32) {
 	return children
 }
 
-// adopt replaces the last candidate by allocations that have other pools of ids. It returns false unless these are
-// shared from outside the machine, because a claim on any other would change the order of its subtrees.
+// adopt replaces the last candidate by the claimed allocations, which may have other pools of ids. It returns false unless
+// these are shared from outside the machine, because a claim on any other would change the order of its subtrees.
 func (s *series) adopt(allocations []tree.AllocationOf) bool {
 	v := s.search.view
 	var adopted []Allocation
