@@ -18,7 +18,7 @@ func (h *Held) followIDs(ctx context.Context, s claimState) bool {
 	if !complete {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxRenewTimeout)
+	ctx, cancel := context.WithTimeout(WithConsistency(ctx, wire.Linearizable), maxRenewTimeout) // a pool must not be older than s
 	defer cancel()
 	for key, ids := range moved {
 		pool, err := h.c.Provider(ctx, key.provider)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -185,4 +186,30 @@ func (a asUser) RoundTrip(q *http.Request) (*http.Response, error) {
 	q.Header.Set("X-Auth-Token", "ann:lab")
 	q.Header.Set("X-Roles", "user")
 	return a.RoundTripper.RoundTrip(q)
+}
+
+// A follower that has not applied a split yet would say that the old pool still lists the id.
+func TestHoldReadsItsOldPoolLinearizably(t *testing.T) {
+	const class = "IPV4_ADDRESS"
+	pool := func(name string) wire.PopulateProvider {
+		return wire.PopulateProvider{Name: name, Inventories: map[string]wire.Inventory{class: {IDs: "100"}}}
+	}
+	holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+		must(c.Populate(t.Context(), pool("old"), pool("new")))(t)
+		one := map[string]int64{class: 1}
+		h := must(c.Hold(t.Context(), wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: one}}}}, client.HoldOptions{}))(t)
+		levels := make(chan string, 1)
+		r.nodes[0].Always(func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+			if strings.HasPrefix(q.URL.Path, "/v1/providers/") {
+				levels <- q.URL.Query().Get(wire.ParamConsistency)
+			}
+			store.ServeHTTP(w, q)
+		})
+		allocation := wire.Allocation{Provider: "new", Resources: one, IDs: map[string][]string{class: {"100"}}}
+		must(c.Claim(t.Context(), wire.ConsumerClaim{UUID: h.Chosen().Consumer, Allocations: []wire.Allocation{allocation}}))(t)
+		if got := <-levels; got != string(wire.Linearizable) {
+			t.Errorf("got a read at the level %q, want %q", got, wire.Linearizable)
+		}
+		ok(t, h.Release(t.Context()))
+	}, client.WithDefaultConsistency(wire.Stale))
 }
