@@ -16,6 +16,7 @@ import (
 // either all their claims are for one class, or they are few enough to scan. The index changes no result, and is not stored.
 
 // maxUnindexedPerClass is the number of allocations for each of its classes up to which a provider has no index.
+// A write that crosses this number adds or removes all of the provider's entries, so it is slower than others.
 const maxUnindexedPerClass = 256
 
 type classClaimKey struct {
