@@ -39,13 +39,16 @@ func TestPredictionsEqualSearches(t *testing.T) {
 	var predictions, moves int
 	for i := range uint64(*wideWorlds) {
 		rng := rand.New(rand.NewPCG(first+i, 4))
-		c := []func(*rand.Rand) wideCase{randomWideCase, randomSubnetsCase, randomWideCase, randomPackingCase}[(first+i)%4](rng)
+		c := []func(*rand.Rand) wideCase{randomWideCase, randomSubnetsCase, randomWideCase, randomPackingCase, randomPoolsCase}[(first+i)%5](rng)
 		s := c.world.state(t)
 		for range 6 {
 			r := c.request()
 			r.MaxSteps = wideSteps
 			r.Groups, r.SameSubtree = r.Groups[:1], nil
 			r.Groups[0].Resources = r.Groups[0].Resources[:min(1, len(r.Groups[0].Resources))]
+			if resources := r.Groups[0].Resources; len(resources) > 0 && rng.IntN(2) == 0 {
+				resources[0].Amount = 1 // so that a provider often has room for several claims
+			}
 			n, moved := predictAll(t, s, *r, 12)
 			predictions, moves = predictions+n, moves+moved
 		}
