@@ -122,7 +122,7 @@ type joinRecorder struct {
 	last joinRequest
 }
 
-func (r *joinRecorder) Ask(_ context.Context, _ string, _ peer.Verb, request any) error {
+func (r *joinRecorder) Send(_ context.Context, _ string, _ peer.Verb, request any) error {
 	r.last, _ = request.(joinRequest)
 	return r.askErr
 }

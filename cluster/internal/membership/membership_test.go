@@ -125,12 +125,12 @@ func (w *fakeCluster) Absent(_ context.Context, servers []raft.Server, _ uint64)
 	return absent
 }
 
-func (w *fakeCluster) Ask(context.Context, string, peer.Verb, any) error { return w.askErr }
+func (w *fakeCluster) Send(context.Context, string, peer.Verb, any) error { return w.askErr }
 
-func (*fakeCluster) CurrentTerm() uint64                    { return leaderTerm.Number }
-func (*fakeCluster) State() raft.RaftState                  { return raft.Leader }
-func (*fakeCluster) Place(s raft.Server) raft.ServerAddress { return s.Address }
-func (w *fakeCluster) IsMember() bool                       { return len(w.servers) > 0 }
+func (*fakeCluster) CurrentTerm() uint64                        { return leaderTerm.Number }
+func (*fakeCluster) State() raft.RaftState                      { return raft.Leader }
+func (*fakeCluster) AddressOf(s raft.Server) raft.ServerAddress { return s.Address }
+func (w *fakeCluster) IsMember() bool                           { return len(w.servers) > 0 }
 
 func (w *fakeCluster) Greet(ctx context.Context, addr string) (peer.Hello, error) {
 	return w.GreetNode(ctx, addr, "")
