@@ -20,7 +20,7 @@ func (c *reporter) checkDaemon(q wire.Question, daemons jobscript.Daemons) error
 	flags := c.session.Cmd.Flags()
 	switch usesClaim := c.flags != nil && c.flags.existing != ""; {
 	case usesClaim, command == nil && err == nil:
-		if err := refuseScript(c.session.Cmd, submit.CheckUnlabelled(q, c.args, daemons)); err != nil {
+		if err := refuseScript(c.session.Cmd, submit.CheckStoppable(q, c.args, daemons)); err != nil {
 			return err
 		}
 		c.daemons = daemons

@@ -30,8 +30,7 @@ func GPURequestOf(args []string, unknown string) (r GPURequest) {
 	if len(rest) > 0 && rest[0] == "container" {
 		rest = rest[1:]
 	}
-	isRemote := (&Command{options: globals}).last("-H", "--host", "-c", "--context").value != ""
-	if isRemote || len(rest) == 0 || rest[0] != "run" {
+	if namesDaemon(globals) || len(rest) == 0 || rest[0] != "run" {
 		return GPURequest{}
 	}
 	options, operands := parseOptions(rest[1:])

@@ -34,8 +34,9 @@ var tmuxWarning = []string{
 
 // Daemons are the daemons to which a job may leave its work.
 type Daemons struct {
-	// Unlabelled is the place of a "docker run" whose container neither treenode nor a trap would stop, or "".
-	Unlabelled   string
+	// Unstoppable is the refusal for a job with a licence or an id. It is nil if treenode could stop all the job's containers.
+	Unstoppable  error
+	calls        container.Calls
 	hasContainer bool
 	// tmux has the arguments of each call of tmux.
 	tmux [][]string
@@ -62,16 +63,15 @@ func (c *checker) noteDaemon(at place, args []string) {
 	case "docker", "nvidia-docker", "podman":
 		call := container.CallOf(inv.args, unknown)
 		d.hasContainer = d.hasContainer || (call.Starts && !call.FollowsRecipe && !slices.Contains(rest, ownProgram))
-		if call.Stops && at.inTrap {
-			d.Unlabelled = ""
-		} else if call.MayOutlive(at.inSudo, at.namesLabel, c.job.Env) && !at.isDoubtful {
-			d.Unlabelled = cmp.Or(d.Unlabelled, at.String())
+		by := container.Caller{Place: at.String(), Env: c.job.Env, UsesSudo: at.inSudo, NamesLabel: at.namesLabel, Read: c.read}
+		if err := d.calls.Add(call, by); !at.isDoubtful {
+			d.Unstoppable = cmp.Or(d.Unstoppable, err)
 		}
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
 			c.containerGPUs(at, container.GPURequestOf(inv.args, unknown))
 		}
 	case "docker-compose", "podman-compose":
-		c.noteDaemon(at, slices.Concat([]string{"docker", "compose"}, rest))
+		c.noteDaemon(at, slices.Concat([]string{strings.TrimSuffix(program, "-compose"), "compose"}, rest))
 	case "command", "eval":
 		c.noteDaemon(at, rest)
 	case "tmux":
@@ -82,13 +82,12 @@ func (c *checker) noteDaemon(at place, args []string) {
 	case "sudo": // another user has other variables, and another tmux server
 		_, command := splitOptions(rest, "-u", "--user", "-g", "--group")
 		other := newChecker(Job{Args: slices.Concat([]string{"env"}, command), Dir: c.job.Dir, Env: c.job.Env})
-		other.scripts, other.readsGPUs = c.scripts, c.readsGPUs
-		other.report.Daemons = Daemons{Unlabelled: d.Unlabelled, hasContainer: d.hasContainer}
+		other.scripts, other.readsGPUs, other.report.Daemons = c.scripts, c.readsGPUs, *d
 		at.isNested, at.inSudo = true, true
 		other.command(at, other.job.Args)
 		other.noteDaemon(at, other.job.Args)
-		c.scripts = other.scripts
-		d.Unlabelled, d.hasContainer = other.report.Daemons.Unlabelled, other.report.Daemons.hasContainer
+		other.report.Daemons.tmux = d.tmux
+		c.scripts, *d = other.scripts, other.report.Daemons
 		for _, selection := range other.report.Selections {
 			c.addSelection(selection)
 		}

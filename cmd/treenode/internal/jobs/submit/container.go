@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -34,13 +33,12 @@ func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
 	return command, nil
 }
 
-// CheckUnlabelled refuses a job whose licence or id could be given out again while a container of its script still uses it.
-func CheckUnlabelled(q wire.Question, args []string, daemons jobscript.Daemons) error {
-	if command, err := container.Parse(args); command != nil || err != nil || daemons.Unlabelled == "" || !asksForLicence(q) {
+// CheckStoppable refuses a job whose licence or id could be given out again while a container of its script still uses it.
+func CheckStoppable(q wire.Question, args []string, daemons jobscript.Daemons) error {
+	if command, err := container.Parse(args); command != nil || err != nil || daemons.Unstoppable == nil || !asksForLicence(q) {
 		return nil //nolint:nilerr // the job's own "docker run" gets the label, and has its own checks
 	}
-	return fmt.Errorf(`%s starts a container that treenode could not stop, so the job's licence or id could be given out again while the container runs. `+
-		`Make "docker run" itself the job's command, or call it in a script without sudo, and with --label "%s=$TREENODE_CONSUMER"`, daemons.Unlabelled, container.Label)
+	return daemons.Unstoppable
 }
 
 func asksForLicence(q wire.Question) bool {

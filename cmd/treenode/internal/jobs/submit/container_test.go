@@ -1,6 +1,9 @@
 package submit
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
@@ -13,10 +16,17 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, class: 1}}}}
 	}
 	licence, dir := asking("CUSTOM_LICENCE"), t.TempDir()
+	const labelled = "services: {x: {image: x, labels: [\"treenode.claim=${TREENODE_CONSUMER}\"]}}"
+	for name, text := range map[string]string{"compose.yaml": "services: {x: {image: x}}", "own.yaml": labelled, "sub/docker-compose.yml": labelled} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	check := func(q wire.Question, isRefused bool, args ...string) {
 		t.Helper()
-		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=unix://" + dir + "/missing"}})
-		if err := CheckUnlabelled(q, args, report.Daemons); (err != nil) != isRefused {
+		report := jobscript.Check(jobscript.Job{Args: args, Dir: dir, Env: []string{"DOCKER_HOST=unix://" + dir + "/missing"}})
+		if err := CheckStoppable(q, args, report.Daemons); (err != nil) != isRefused {
 			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
 		}
 	}
@@ -37,7 +47,27 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"docker run ${TREENODE_CONSUMER:+--label treenode.claim=$TREENODE_CONSUMER} x": false,
 		"docker run" + label + "x; docker run -v $(pick):/d x":                         true,
 
-		"end() { sudo docker rm -f c; }; trap end EXIT; sudo docker run -d --name c x; work": false,
+		"trap 'docker rm -f c' EXIT; docker run -d --name c x; work": true,
+		"docker -H ssh://other run" + label + "x":                    true,
+
+		"docker exec tools work":                                    true,
+		"docker container start -a tools":                           true,
+		"docker exec tools work; docker run" + label + "x":          true,
+		"c=$(docker run -d" + label + "x); docker exec $c work":     false,
+		"docker create --name c" + label + "x; docker start -a c":   false,
+		"c=$(docker create x); docker cp $c:/out .; docker rm $c":   false,
+		"podman exec tools work; podman-compose up; docker logs db": false,
+
+		"docker compose up":                                                true,
+		"docker-compose run --rm x":                                        true,
+		"docker compose -f own.yaml exec x work":                           true,
+		"sudo docker compose -f own.yaml up":                               true,
+		"docker run" + label + "x; docker compose up":                      true,
+		"docker compose build; docker compose down":                        false,
+		"docker compose run --rm" + label + "x":                            false,
+		"docker compose -f compose.yaml --file=own.yaml up":                false,
+		"cd sub; docker-compose up -d; docker-compose exec x work":         false,
+		"echo '" + labelled + "' >new.yaml; docker compose -f new.yaml up": false,
 	} {
 		check(licence, isRefused, "bash", "-c", script)
 	}
