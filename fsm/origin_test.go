@@ -207,7 +207,7 @@ func TestRequestIDsBelongToUsersFromLevel9(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: got %v, want no error", request, err)
 			}
-			equal(t, request+": replayed by Asked", asked.Replayed, want)
+			equal(t, request+": replayed by LookUpRequest", asked.Replayed, want)
 			equal(t, request+": executed", j.m.View().ForUser(user).Executed(id, command), want)
 			equal(t, request+": replayed by Apply", send(user, command).Replayed, want)
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 // A Fingerprint identifies a scheduling request: a claim for which the proposer chooses the providers. The
-// log holds an ordinary claim, so the fingerprint stored under the request ID is that of the choice and
-// not of the request. The first choice is therefore accompanied by a marker ("note"): an empty command
+// log holds an ordinary claim, so the hash stored under the request ID is that of the choice and
+// not of the request. The first choice is therefore accompanied by a marker: an empty command
 // whose ID is derived from the request ID, the Fingerprint and the choice's hash. A stored result
 // for the marker proves which Fingerprint the request ID was used for. The marker takes up an entry in the
 // request table.

@@ -93,7 +93,7 @@ func TestCoverFindsGapOfOneEntry(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := s.CheckNoGap(log); (err != nil) != c.wantGap {
-			t.Errorf("%+v: Cover() = %v, want a gap: %t", c, err, c.wantGap)
+			t.Errorf("%+v: CheckNoGap() = %v, want a gap: %t", c, err, c.wantGap)
 		}
 	}
 }

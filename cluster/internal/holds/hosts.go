@@ -8,7 +8,7 @@ import (
 )
 
 // Host agents send heartbeats the way holders send renewals: they are not written to the log. The
-// leader writes an entry (tree.Heartbeat) only when an agent appears or stops, goes silent, or recovers.
+// leader writes an entry (tree.SetHeartbeats) only when an agent appears or stops, goes silent, or recovers.
 
 const (
 	// A host is silent after maxMissedHeartbeats intervals plus heartbeatSlack without a heartbeat.
