@@ -22,7 +22,7 @@ import (
 
 func amendmentOf(t testing.TB, who tree.UUID, a candidates.Amendment) cluster.SchedulingRequest {
 	t.Helper()
-	return cluster.SchedulingRequest{RequestID: newID(t), Fingerprint: fsm.Fingerprint{1}, Choice: candidates.Choice{
+	return cluster.SchedulingRequest{RequestID: newID(t), Fingerprint: fsm.RequestFingerprint{1}, Choice: candidates.Choice{
 		Request: candidates.Request{Rules: candidates.OneMachine, Nested: true}, Consumers: []tree.ConsumerClaim{{Consumer: who}}, Amend: &a,
 	}}
 }

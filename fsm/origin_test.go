@@ -197,7 +197,7 @@ func TestRequestIDsBelongToUsersFromLevel9(t *testing.T) {
 	}
 	for n, level := range []int{LevelOwnHolds, LevelLab} {
 		j.level(level)
-		id, q := requestID(start, 100+n), Fingerprint{1}
+		id, q := requestID(start, 100+n), RequestFingerprint{1}
 		command := encoded(t, id, txn(tree.CreateTrait{Trait: "CUSTOM_" + strconv.Itoa(n)}))
 		send("ann", command, q.Marker(id, command))
 		j.level(LevelLab)

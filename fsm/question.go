@@ -8,15 +8,15 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// A Fingerprint identifies a scheduling request: a claim for which the proposer chooses the providers. The
+// A RequestFingerprint identifies a scheduling request: a claim for which the proposer chooses the providers. The
 // log holds an ordinary claim, so the hash stored under the request ID is that of the choice and
 // not of the request. The first choice is therefore accompanied by a marker: an empty command
-// whose ID is derived from the request ID, the Fingerprint and the choice's hash. A stored result
-// for the marker proves which Fingerprint the request ID was used for. The marker takes up an entry in the
+// whose ID is derived from the request ID, the RequestFingerprint and the choice's hash. A stored result
+// for the marker proves which RequestFingerprint the request ID was used for. The marker takes up an entry in the
 // request table.
 //
 // A choice that loses a race with another change is rejected, and the rejection is stored like any
-// result. Each further attempt uses an ID derived from the request ID, the Fingerprint and the attempt
+// result. Each further attempt uses an ID derived from the request ID, the RequestFingerprint and the attempt
 // number. An attempt is proposed only after the previous one was rejected, so at most one is accepted,
 // whichever node proposes it.
 //
@@ -26,11 +26,11 @@ import (
 // MarkerOpName is the name shown for a marker in lists of operations.
 const MarkerOpName = "question"
 
-// Fingerprint is the hash of a scheduling request.
-type Fingerprint [32]byte
+// RequestFingerprint is the hash of a scheduling request.
+type RequestFingerprint [32]byte
 
 // derive returns a request ID with the same timestamp and version as id, so both expire together.
-func (q Fingerprint) derive(id tree.UUID, purpose byte, data []byte) tree.UUID {
+func (q RequestFingerprint) derive(id tree.UUID, purpose byte, data []byte) tree.UUID {
 	b := append(append(append([]byte{purpose}, id[:]...), q[:]...), data...)
 	sum := sha256.Sum256(b)
 	derived := tree.UUID(sum[:16])
@@ -46,13 +46,13 @@ const (
 	deriveRetry  = 2
 )
 
-func (q Fingerprint) markerID(id tree.UUID, choice fingerprint) tree.UUID {
+func (q RequestFingerprint) markerID(id tree.UUID, choice fingerprint) tree.UUID {
 	return q.derive(id, deriveMarker, choice[:])
 }
 
 // Marker returns the encoded marker that must be in the same entry as the first choice for a request ID.
 // choice is the encoded command.
-func (q Fingerprint) Marker(id tree.UUID, choice []byte) []byte {
+func (q RequestFingerprint) Marker(id tree.UUID, choice []byte) []byte {
 	c := &codec{}
 	c.command(&Command{RequestID: q.markerID(id, fingerprintOf(choice))})
 	return c.buf
@@ -76,7 +76,7 @@ func (v *View) ForUser(user string) *View {
 // ID, or the ID to use for the next attempt. If next equals id, the choice must be proposed together
 // with its Marker. If a client has ended the attempts, the result is a rejection, and next is the ID that
 // the client used for that.
-func (v *View) LookUpRequest(id tree.UUID, q Fingerprint) (result *Result, next tree.UUID, err error) {
+func (v *View) LookUpRequest(id tree.UUID, q RequestFingerprint) (result *Result, next tree.UUID, err error) {
 	reject := func(e *tree.Error) (*Result, tree.UUID, error) {
 		return &Result{Index: v.Index, Revision: v.Tree.Revision(), Refused: e}, id, nil
 	}

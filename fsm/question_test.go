@@ -8,7 +8,7 @@ import (
 )
 
 // choose proposes a choice for a scheduling request, with its marker.
-func (j *testLog) choose(id tree.UUID, q Fingerprint, ops ...tree.Op) Result {
+func (j *testLog) choose(id tree.UUID, q RequestFingerprint, ops ...tree.Op) Result {
 	j.t.Helper()
 	answer, next, err := j.m.View().LookUpRequest(id, q)
 	if answer != nil || err != nil {
@@ -26,7 +26,7 @@ func (j *testLog) choose(id tree.UUID, q Fingerprint, ops ...tree.Op) Result {
 func TestAsked(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, other, id := Fingerprint{1}, Fingerprint{2}, j.id()
+	q, other, id := RequestFingerprint{1}, RequestFingerprint{2}, j.id()
 	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
 	little := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}
 
@@ -84,7 +84,7 @@ func TestAsked(t *testing.T) {
 func TestAskedAfterAttemptsWereEnded(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, id := Fingerprint{1}, j.id()
+	q, id := RequestFingerprint{1}, j.id()
 	much := tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 100), claim(201, "spare", "VCPU", 1)}}
 	wantRejection(t, j.choose(id, q, much), tree.CodeCapacityExceeded)
 	wantRejection(t, j.choose(id, q, tree.Claim{}), tree.CodeInvalid)
@@ -99,7 +99,7 @@ func TestAskedAfterAttemptsWereEnded(t *testing.T) {
 func TestAskedWithExpiredID(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
-	q, id := Fingerprint{1}, j.id()
+	q, id := RequestFingerprint{1}, j.id()
 	if r := j.choose(id, q, tree.Claim{Consumers: []tree.ConsumerClaim{claim(200, "spare", "VCPU", 1)}}); r.Refused != nil {
 		t.Fatalf("the claim that fits was rejected: %v", r.Refused)
 	}

@@ -7,7 +7,7 @@ import "github.com/treenode/treenode/fsm/tree"
 // operations, whose only effect is its entry in the request table.
 type Receipt byte
 
-// The stages of a request. The numbers are also domain separators for Fingerprint.derive.
+// The stages of a request. The numbers are also domain separators for RequestFingerprint.derive.
 const (
 	// ReceiptBegun precedes the request's effect. It is stored under the request ID itself, so it
 	// is rejected if the ID has expired or belongs to another request.
@@ -23,7 +23,7 @@ const ReceiptName = "receipt"
 
 // Command returns the marker for the request with the given ID and fingerprint.
 func (r Receipt) Command(id tree.UUID, request [32]byte) Command {
-	derived := Fingerprint(request).derive(id, byte(r), nil)
+	derived := RequestFingerprint(request).derive(id, byte(r), nil)
 	// The precondition only makes the command's fingerprint depend on the request's.
 	txn := tree.Txn{Preconditions: []tree.Precondition{{Kind: tree.ConsumerAbsent, Consumer: derived}}}
 	if r == ReceiptBegun {

@@ -8,7 +8,7 @@ import (
 
 // Reset can be completed after a crash at any step, and the old files are
 // preserved.
-func TestBeginAnewResumesAfterCrash(t *testing.T) {
+func TestResetResumesAfterCrash(t *testing.T) {
 	files := []string{BoltFile, StartRecordFile, LevelFile, PeersFile}
 	for moved := 0; moved <= len(files)+1; moved++ {
 		dir := t.TempDir()
@@ -61,7 +61,7 @@ func TestBeginAnewResumesAfterCrash(t *testing.T) {
 	}
 }
 
-func TestBeginAnew(t *testing.T) {
+func TestReset(t *testing.T) {
 	dir := t.TempDir()
 	old, err := Open(dir, "n1")
 	if err != nil {

@@ -25,7 +25,7 @@ func (r *Roster) Absent(ctx context.Context, servers []raft.Server, last uint64)
 			absent[s.ID] = g.err.Error()
 		case g.RaftID != string(s.ID):
 			absent[s.ID] = "a different server, " + g.RaftID + ", responds at its address"
-		case g.Unseated:
+		case g.NeedsClearance:
 			absent[s.ID] = "it does not vote yet"
 		case g.Last+maxVoterLag < last:
 			absent[s.ID] = fmt.Sprintf("it is %d entries behind", last-g.Last)

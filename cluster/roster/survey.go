@@ -111,7 +111,7 @@ func (r *Roster) queryAll(s *survey, addresses []string) (aliases []string) {
 				r.adoptLeaderTime(resp.Time, resp.Applied)
 			case h.RaftID == r.Self && h.Start == r.Start():
 				aliases = append(aliases, addr)
-			case h.RaftID == r.Self && !h.Unseated:
+			case h.RaftID == r.Self && !h.NeedsClearance:
 				s.duplicateAddr = h.Peer
 			}
 		})

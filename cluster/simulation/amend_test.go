@@ -115,7 +115,7 @@ func (r *amendRun) replacement(host int) tree.Op {
 
 // write makes a random change, and retries it until its outcome is known. The hosts and the pool always have room for it.
 func (r *amendRun) write(random *rand.Rand) {
-	q := cluster.SchedulingRequest{RequestID: requestID(random), Fingerprint: fsm.Fingerprint{1}, Choice: candidates.Choice{
+	q := cluster.SchedulingRequest{RequestID: requestID(random), Fingerprint: fsm.RequestFingerprint{1}, Choice: candidates.Choice{
 		Request: candidates.Request{Rules: candidates.OneMachine, Nested: true}, Consumers: []tree.ConsumerClaim{{Consumer: r.consumer}},
 		Amend: &candidates.Amendment{},
 	}}

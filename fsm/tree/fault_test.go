@@ -76,7 +76,7 @@ var faultCases = []struct {
 	}},
 	{"set user limits", []Op{SetUserLimit{EveryUser, "VCPU", 9}, SetUserLimit{"ann", DurationClass, 90}, Release{[]UUID{testUUID(guest)}}}},
 	{"set details", []Op{SetDetails{Consumer: testUUID(guest), Login: "eva"}, Release{[]UUID{testUUID(guest)}}}},
-	{"silence", []Op{SetHeartbeats{[]HeartbeatOf{pulse(1, 60, 0), pulse(1, 60, 5), pulse(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},
+	{"silence", []Op{SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, 0), heartbeat(1, 60, 5), heartbeat(3, 60, 5)}}, RemoveProvider{Provider: ByName("numa1")}}},
 	{"resume", []Op{
 		claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), SetHoldTerms{testUUID(absent), HoldTerms{Grace: 10}},
 		EndHolds{[]EndedHold{{testUUID(absent), 2}}}, SetUnclaimed{ByName("host"), []UnclaimedUse{{Job: true, Providers: []UUID{testUUID(3)}}}}, Resume{testUUID(absent)},

@@ -70,7 +70,7 @@ func TestJobTransitions(t *testing.T) {
 	byOtherClaim := endTrain(JobDone)
 	byOtherClaim.Consumer = secondClaim
 	after := func(s *State, ops ...Op) *State { return mustApply(t, s, ops...) }
-	unreported := after(expired, SetHeartbeats{[]HeartbeatOf{pulse(1, 60, now)}})
+	unreported := after(expired, SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, now)}})
 	const released = "canceled, its claim was released by somebody"
 	for _, c := range []struct {
 		name string

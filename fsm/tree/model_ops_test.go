@@ -124,9 +124,9 @@ func (m *model) execute(op Op) Code {
 			switch {
 			case m.providers[p.Provider] == nil || p.Every > 86400 || p.SilentSince < 0:
 			case p.Every == 0:
-				delete(m.pulses, p.Provider)
+				delete(m.heartbeats, p.Provider)
 			default:
-				m.pulses[p.Provider] = p.Heartbeat
+				m.heartbeats[p.Provider] = p.Heartbeat
 			}
 		}
 		return 0

@@ -32,7 +32,7 @@ type model struct {
 	// limits are the project limits, enforced unless beyond is set.
 	limits     map[modelLimit]int64
 	userLimits map[modelUserLimit]int64
-	pulses     map[UUID]Heartbeat
+	heartbeats map[UUID]Heartbeat
 	beyond     bool
 	// revoked holds the users who lost a token that the state remembers.
 	revoked map[string]bool
@@ -79,7 +79,7 @@ func newModel() *model {
 	m := &model{
 		next: 1, classes: map[string]bool{}, traits: map[string]bool{},
 		providers: map[UUID]*modelProvider{}, consumers: map[UUID]*modelConsumer{}, tombstones: map[UUID]uint64{}, ends: map[UUID]Hold{},
-		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, pulses: map[UUID]Heartbeat{},
+		names: map[NameOf]map[UUID]string{OfAggregate: {}, OfConsumer: {}}, limits: map[modelLimit]int64{}, heartbeats: map[UUID]Heartbeat{},
 		userLimits: map[modelUserLimit]int64{}, roles: map[string]string{}, tokens: map[modelToken]TokenHash{}, revoked: map[string]bool{},
 		operators: map[string]bool{},
 	}
@@ -97,7 +97,7 @@ func (m *model) clone() *model {
 	c.classes, c.traits, c.tombstones = maps.Clone(m.classes), maps.Clone(m.traits), maps.Clone(m.tombstones)
 	c.ends, c.base = maps.Clone(m.ends), m
 	c.names = map[NameOf]map[UUID]string{OfAggregate: maps.Clone(m.names[OfAggregate]), OfConsumer: maps.Clone(m.names[OfConsumer])}
-	c.limits, c.pulses = maps.Clone(m.limits), maps.Clone(m.pulses)
+	c.limits, c.heartbeats = maps.Clone(m.limits), maps.Clone(m.heartbeats)
 	c.userLimits, c.expired = maps.Clone(m.userLimits), map[UUID]modelExpired{}
 	maps.Copy(c.expired, m.expired)
 	c.roles, c.tokens, c.revoked = maps.Clone(m.roles), maps.Clone(m.tokens), maps.Clone(m.revoked)
@@ -138,7 +138,7 @@ func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 		}
 		maps.DeleteFunc(next.names[OfConsumer], func(uuid UUID, _ string) bool { return next.consumers[uuid] == nil })
 		maps.DeleteFunc(next.expired, func(uuid UUID, _ modelExpired) bool { return next.consumers[uuid] != nil })
-		maps.DeleteFunc(next.pulses, func(uuid UUID, _ Heartbeat) bool { return next.providers[uuid] == nil })
+		maps.DeleteFunc(next.heartbeats, func(uuid UUID, _ Heartbeat) bool { return next.providers[uuid] == nil })
 		maps.DeleteFunc(next.ends, func(uuid UUID, _ Hold) bool { return next.consumers[uuid] == nil })
 	}
 	next.revision++
@@ -311,8 +311,8 @@ func (m *model) content() string {
 		if p.cordon != nil {
 			fmt.Fprintf(&b, " cordon %v", *p.cordon)
 		}
-		if pulse, ok := m.pulses[p.uuid]; ok {
-			fmt.Fprintf(&b, " pulse %v", pulse)
+		if heartbeat, ok := m.heartbeats[p.uuid]; ok {
+			fmt.Fprintf(&b, " heartbeat %v", heartbeat)
 		}
 	}
 	for _, uuid := range slices.SortedFunc(maps.Keys(m.consumers), compareUUID) {
@@ -363,8 +363,8 @@ func content(s *State) string {
 		if c := p.Cordon(); c != nil {
 			fmt.Fprintf(&b, " cordon %v", *c)
 		}
-		if pulse, ok := p.Heartbeat(); ok {
-			fmt.Fprintf(&b, " pulse %v", pulse)
+		if heartbeat, ok := p.Heartbeat(); ok {
+			fmt.Fprintf(&b, " heartbeat %v", heartbeat)
 		}
 	}
 	for k := range s.Consumers(UUID{}) {

@@ -22,7 +22,7 @@ type records struct {
 	limits                       []LimitRecord
 	userLimits                   []UserLimitRecord
 	details                      []DetailsRecord
-	pulses                       []HeartbeatRecord
+	heartbeats                   []HeartbeatRecord
 	users                        []User
 	revoked                      []RevokedToken
 	expired                      []ExpiredClaim
@@ -37,7 +37,7 @@ func recordsOf(s *State) *records {
 		names: slices.Collect(s.NameRecords()), cordons: slices.Collect(s.CordonRecords()),
 		holds: slices.Collect(s.HoldRecords()), limits: slices.Collect(s.LimitRecords()),
 		userLimits: slices.Collect(s.UserLimitRecords()), details: slices.Collect(s.DetailsRecords()),
-		pulses: slices.Collect(s.HeartbeatRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
+		heartbeats: slices.Collect(s.HeartbeatRecords()), users: slices.Collect(s.Users()), revoked: slices.Collect(s.RevokedTokens()),
 		expired: slices.Collect(s.ExpiredClaims()), unclaimed: slices.Collect(s.UnclaimedRecords()), gpuTimes: slices.Collect(s.GPUTimeRecords()),
 	}
 	for p := range s.ProviderRecords() {
@@ -90,7 +90,7 @@ func (r *records) build() (*State, error) {
 	for _, h := range r.holds {
 		b.AddHold(h)
 	}
-	for _, p := range r.pulses {
+	for _, p := range r.heartbeats {
 		b.AddHeartbeat(p)
 	}
 	for _, u := range r.users {
@@ -120,7 +120,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 		"with deleted records": mustApply(t, sample(t).WithRules(RulesSecond), Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}),
 		"with cordons":         mustApply(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
 		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
-		"with pulses":          mustApply(t, sample(t), SetHeartbeats{[]HeartbeatOf{pulse(1, 60, 0), pulse(5, 10, now)}}),
+		"with heartbeats":      mustApply(t, sample(t), SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, 0), heartbeat(5, 10, now)}}),
 		"with people":          mustApply(t, sample(t), SetUserLimit{EveryUser, "VCPU", 1}, SetDetails{Consumer: testUUID(guest), PID: 7}),
 		"with users":           mustApply(t, sample(t), addUser("user", "admin", 1), SetUserToken{"user", "default", TokenHash{2}}),
 		"with limits":          mustApply(t, sample(t), SetLimit{"project", "VCPU", 1}, SetLimit{"project", "DISK_GB", 100}, SetLimit{"other", "VCPU", 0}),

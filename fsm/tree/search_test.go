@@ -130,7 +130,7 @@ func checkProviderAccessors(t *testing.T, s *State, p Provider) {
 }
 
 // FreeCapacity.Fits is true exactly if the claim succeeds.
-func TestRoomFitsMatchesClaim(t *testing.T) {
+func TestFreeCapacityFitsMatchesClaim(t *testing.T) {
 	s := mustApply(t, sample(t), setInventories("host", inv("VCPU", 1)), claimOp(absent, alloc("host", "VCPU", 1)), setInventories("host", inv("VCPU", 2, reserved(2))))
 	for _, c := range []struct{ provider, class string }{
 		{"numa0", "VCPU"}, {"nic", "SRIOV_NET_VF"}, {"storage", "DISK_GB"}, {"host", "VCPU"},

@@ -278,8 +278,8 @@ func (t *tables) runsUntil(r *ExpiredClaim, now Time) Time {
 	if !ok {
 		return r.Counted
 	}
-	if pulse, _ := t.pulses.get(host.number); pulse.SilentSince != 0 {
-		now = min(now, pulse.SilentSince)
+	if heartbeat, _ := t.heartbeats.get(host.number); heartbeat.SilentSince != 0 {
+		now = min(now, heartbeat.SilentSince)
 	}
 	if from, outage := t.outageSince(r); outage { // until an agent has seen the job again
 		now = min(now, from)

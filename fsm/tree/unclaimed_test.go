@@ -24,7 +24,7 @@ func TestReportedProcessGetsItsOwnClaim(t *testing.T) {
 		s = applyAt(t, s, now+Time(i), claimOp(c.consumer, c.on), lease(c.consumer, 30), SetDetails{Consumer: consumer, Details: c.details},
 			EndHolds{[]EndedHold{{consumer, s.Revision() + 1}}})
 	}
-	s = mustApply(t, s, Resume{testUUID(resumed)}, Resume{testUUID(neighbor)}, SetHeartbeats{[]HeartbeatOf{pulse(1, 60, 0)}})
+	s = mustApply(t, s, Resume{testUUID(resumed)}, Resume{testUUID(neighbor)}, SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, 0)}})
 	for name, c := range map[string]struct {
 		use  UnclaimedUse
 		want []int // the consumers of the listed processes
@@ -100,7 +100,7 @@ func TestJobOnSilentHostRunsUntilTheLastHeartbeat(t *testing.T) {
 	s := mustApply(t, expiredJob(t).WithRules(RulesNewest), SetUnclaimed{ByName("host"), []UnclaimedUse{{Job: true, Consumer: job}}})
 	r, _ := s.ExpiredClaim(job)
 	equal(t, "with heartbeats", s.RunsUntil(r, later), later)
-	s = applyAt(t, s, later, SetHeartbeats{[]HeartbeatOf{pulse(1, 60, heard)}})
+	s = applyAt(t, s, later, SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, heard)}})
 	equal(t, "without heartbeats", s.RunsUntil(r, later), heard)
 	b := s.Batch()
 	if _, err := b.ShiftTimes(later-second, Shift{By: -second, Since: now + 10*second}); err != nil {
@@ -110,7 +110,7 @@ func TestJobOnSilentHostRunsUntilTheLastHeartbeat(t *testing.T) {
 }
 
 func TestExpiredClaimsOnSeveralHosts(t *testing.T) {
-	s := mustApply(t, sample(t).WithRules(RulesNewest), SetHeartbeats{[]HeartbeatOf{pulse(5, 60, 0)}})
+	s := mustApply(t, sample(t).WithRules(RulesNewest), SetHeartbeats{[]HeartbeatOf{heartbeat(5, 60, 0)}})
 	cpu, disk := alloc("numa1", "VCPU", 1), alloc("storage", "DISK_GB", 10)
 	for i, claim := range []Claim{claimOp(110, cpu, disk), claimOp(112, cpu), claimOp(111, cpu)} {
 		id := claim.Consumers[0].Consumer

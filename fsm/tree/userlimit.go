@@ -234,7 +234,7 @@ func (d *draft) checkUserLimits(plan *claimPlan) error {
 		}
 		for j, a := range c.next.allocations {
 			key := userClass{a.class, c.next.owner.user}
-			if e := d.beyondUserLimit(key, deltas[key]); e != nil {
+			if e := d.checkUserLimit(key, deltas[key]); e != nil {
 				return e.withField(allocationField(i, j, e.Limit.Class))
 			}
 		}
@@ -242,7 +242,7 @@ func (d *draft) checkUserLimits(plan *claimPlan) error {
 	return nil
 }
 
-func (t *tables) beyondUserLimit(key userClass, more int64) *Error {
+func (t *tables) checkUserLimit(key userClass, more int64) *Error {
 	limit, limited := t.userLimit(key)
 	if !limited || more <= 0 {
 		return nil
@@ -263,7 +263,7 @@ func (s *State) CheckUserLimit(user, class string, more int64) *Error {
 	if !ok {
 		return nil
 	}
-	return s.beyondUserLimit(userClass{number, user}, more)
+	return s.checkUserLimit(userClass{number, user}, more)
 }
 
 // UserLimit is a user's limit on one class.

@@ -88,7 +88,7 @@ func TestAddStandardNames(t *testing.T) {
 }
 
 // The embedded newer names are valid, and are not in the initial state.
-func TestNewerNames(t *testing.T) {
+func TestAddedStandardNames(t *testing.T) {
 	names := AddedStandardNames()
 	equal(t, "names that the first state lacks", New().MissingNames(names), names)
 	if !names.IsEmpty() {

@@ -34,7 +34,7 @@ type writeSet struct {
 	names      []write[nameKey, string]
 	holds      []write[UUID, Hold]
 	limits     []write[limitKey, int64]
-	pulses     []write[uint32, Heartbeat]
+	heartbeats []write[uint32, Heartbeat]
 	details    []write[UUID, Details]
 	userLimits []write[userClass, int64]
 	users      []write[string, User]
@@ -131,15 +131,15 @@ func (t *Touched) Rules() Rules { return t.cur.rules }
 // finishWrites returns the transaction's write set and effect, with each record listed once.
 func (d *draft) finishWrites(prev, cur *State) (*Touched, Effect) {
 	t := &Touched{prev: prev, cur: cur}
-	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.pulseLog, d.detailsLog, d.userLimitLog, d.userLog, d.unclaimedLog, d.releasedLog, nil, false}
-	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.pulses)+len(all.details)+len(all.userLimits)+len(all.users) > 0 ||
+	all := writeSet{d.providerLog, d.consumerLog, d.nameLog, d.holdLog, d.limitLog, d.heartbeatLog, d.detailsLog, d.userLimitLog, d.userLog, d.unclaimedLog, d.releasedLog, nil, false}
+	if len(all.providers) > 1 || len(all.consumers) > 1 || len(all.names)+len(all.holds)+len(all.limits)+len(all.heartbeats)+len(all.details)+len(all.userLimits)+len(all.users) > 0 ||
 		len(d.expiredLog)+len(all.unclaimed) > 0 || d.affectsUnwritten || d.wroteAnnotated() {
 		coalesceProviders, coalesceConsumers := coalesce[uint32, provider], coalesce[UUID, consumer]
 		if d.writesOnce {
 			coalesceProviders, coalesceConsumers = coalesceUnique, coalesceUnique
 		}
 		all = writeSet{
-			coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.pulseLog),
+			coalesceProviders(d.providerLog), coalesceConsumers(d.consumerLog), coalesce(d.nameLog), coalesce(d.holdLog), coalesce(d.limitLog), coalesce(d.heartbeatLog),
 			coalesce(d.detailsLog), coalesce(d.userLimitLog), coalesce(d.userLog), d.unclaimedLog, d.releasedLog, nil, d.affectsUnwritten,
 		}
 		all.annotated = d.annotations(&all)

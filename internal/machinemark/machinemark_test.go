@@ -2,7 +2,7 @@ package machinemark
 
 import "testing"
 
-func TestIsThing(t *testing.T) {
+func TestIsGenericClass(t *testing.T) {
 	for class, want := range map[string]bool{
 		"CUSTOM_BENCH": true, "IPV4_ADDRESS": true, "DISK_GB": true,
 		"VCPU": false, "MEMORY_MB": false, "PGPU": false, "SRIOV_NET_VF": false,

@@ -223,7 +223,7 @@ func RecentEvents(node string, c wire.Cluster, f *Findings) {
 				causes = append(causes, fault.Parse(h.Code, h.What))
 			}
 		}
-		found, fix := aside(c.SetAside, causes)
+		found, fix := describeQuarantine(c.SetAside, causes)
 		f.Bad(wire.FindingWarn, "damage", node, found, fix)
 	}
 	checkFlush(node, c, f)
@@ -256,18 +256,18 @@ func RecentEvents(node string, c wire.Cluster, f *Findings) {
 	}
 }
 
-// Quarantine returns the finding and the fix for a node's quarantined directories, given
+// DescribeQuarantine returns the finding and the fix for a node's quarantined directories, given
 // the causes that it recorded. It does not blame the disk for a rollback to an old
 // copy.
-func Quarantine(directories, causes []string) (found, fix string) {
+func DescribeQuarantine(directories, causes []string) (found, fix string) {
 	codes := make([]fault.Code, len(causes))
 	for i, cause := range causes {
 		codes[i] = fault.Parse("", cause)
 	}
-	return aside(directories, codes)
+	return describeQuarantine(directories, codes)
 }
 
-func aside(directories []string, causes []fault.Code) (found, fix string) {
+func describeQuarantine(directories []string, causes []fault.Code) (found, fix string) {
 	rolledBack := slices.Contains(causes, fault.RolledBack)
 	corrupt := slices.ContainsFunc(causes, func(cause fault.Code) bool { return cause != fault.RolledBack })
 	names := strings.Join(directories, ", ")

@@ -86,7 +86,7 @@ func decide(o observation) (suspect bool, resign reason) {
 // behind: a faulty link seldom stops all followers at the same entry, and one of any majority has the committed log.
 func (o observation) canElect(f follower) bool {
 	hasLog := f.Last >= o.required
-	return f.Term == o.term && (hasLog || o.waiting) && f.Trouble == "" && !f.Unseated && !f.Isolated
+	return f.Term == o.term && (hasLog || o.waiting) && f.Trouble == "" && !f.NeedsClearance && !f.Isolated
 }
 
 // complaint returns why f may be better off without the leader. That is not proven if the disk may have

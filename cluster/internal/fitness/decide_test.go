@@ -66,7 +66,7 @@ func TestDecide(t *testing.T) {
 		{"stuck beside older versions", []change{waiting, failed(2), delayed(2, 0)}, true, stuck},
 		{"a follower is isolated", []change{slow, first(1, func(f *follower) { f.Isolated = true })}, false, fit},
 		{"a follower has trouble", []change{slow, first(1, func(f *follower) { f.Trouble = "disk full" })}, false, fit},
-		{"a follower may not vote", []change{slow, first(1, func(f *follower) { f.Unseated = true })}, false, fit},
+		{"a follower may not vote", []change{slow, first(1, func(f *follower) { f.NeedsClearance = true })}, false, fit},
 		{"a follower is behind", []change{slow, behind}, false, fit},
 		{"a follower has another term", []change{slow, first(1, func(f *follower) { f.Term-- })}, false, fit},
 		{"a follower is down", []change{size(3, 1), slow}, false, fit},

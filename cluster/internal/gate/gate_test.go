@@ -19,9 +19,9 @@ import (
 
 // fakeCluster implements Replica and Members, and records the order of events.
 type fakeCluster struct {
-	mu        sync.Mutex
-	events    []string
-	onAllRead func() // called while the members are queried
+	mu                sync.Mutex
+	events            []string
+	onCheckAllSupport func() // called while the members are queried
 	// results has the errors of the next queries.
 	results   []error
 	applyTime time.Duration
@@ -37,7 +37,7 @@ func (*fakeCluster) Leads() *replica.Term      { return &replica.Term{Number: 1}
 func (*fakeCluster) Stamp() (tree.Time, error) { return 1, nil }
 
 func (c *fakeCluster) CheckAllSupport(context.Context, int) (err error) {
-	c.onAllRead()
+	c.onCheckAllSupport()
 	if len(c.results) > 0 {
 		err, c.results = c.results[0], c.results[1:]
 	}
@@ -60,7 +60,7 @@ func TestJoinWaitsForGatedEntry(t *testing.T) {
 		g := New(Config{Replica: c, Members: c, Owner: datadir.NewOwner(t.TempDir(), datadir.Identity{}), Log: hclog.NewNullLogger(), Newest: fsm.Level})
 		c.applyTime = time.Second
 		var joiner sync.WaitGroup
-		c.onAllRead = func() {
+		c.onCheckAllSupport = func() {
 			joiner.Go(func() {
 				g.Lock()
 				defer g.Unlock()
@@ -83,7 +83,7 @@ func TestWhichMembersPreventARaise(t *testing.T) {
 		response       error
 		oldest, newest bool
 	}{{nil, true, true}, {context.DeadlineExceeded, true, false}, {errors.ErrUnsupported, false, false}} {
-		c := &fakeCluster{onAllRead: func() {}, results: []error{test.response, test.response}}
+		c := &fakeCluster{onCheckAllSupport: func() {}, results: []error{test.response, test.response}}
 		g := New(Config{Replica: c, Members: c, Newest: fsm.Level})
 		if err := g.RaiseToOldest(t.Context()); (err == nil) != test.oldest || (len(c.events) == 1) != test.oldest {
 			t.Errorf("RaiseToOldest() after %v = %v, with %d entries; want raised = %t", test.response, err, len(c.events), test.oldest)

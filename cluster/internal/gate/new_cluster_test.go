@@ -14,7 +14,7 @@ import (
 // An older node that joined between the query of the members and the level's entry would halt on that entry.
 func TestJoinWaitsForFirstLevelOfNewCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &fakeCluster{onAllRead: func() {}, applyTime: time.Second}
+		c := &fakeCluster{onCheckAllSupport: func() {}, applyTime: time.Second}
 		g := New(Config{Replica: c, Members: c, Log: hclog.NewNullLogger(), Newest: fsm.Level})
 		go func() {
 			time.Sleep(c.applyTime / 2)

@@ -137,8 +137,8 @@ func TestNetworkFaultThreshold(t *testing.T) {
 				want = 0
 			}
 			n := 0
-			for _, pulse := range w.view.Tree.Heartbeats() {
-				if pulse.SilentSince != 0 {
+			for _, heartbeat := range w.view.Tree.Heartbeats() {
+				if heartbeat.SilentSince != 0 {
 					n++
 				}
 			}

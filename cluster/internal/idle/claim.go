@@ -106,8 +106,8 @@ func gpusOf(s *tree.State, consumer tree.UUID) (gpus []tree.Provider) {
 // agentInterval returns the time between two heartbeats of a provider's host, or 0 if it has no agent.
 func agentInterval(p tree.Provider) time.Duration {
 	for ok := true; ok; p, ok = p.Parent() {
-		if pulse, has := p.Heartbeat(); has {
-			return time.Duration(pulse.Every) * time.Second
+		if heartbeat, has := p.Heartbeat(); has {
+			return time.Duration(heartbeat.Every) * time.Second
 		}
 	}
 	return 0

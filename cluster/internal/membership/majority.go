@@ -115,7 +115,7 @@ func (m *Membership) demote(ctx context.Context, s raft.Server, servers []raft.S
 // correct that until its former peers respond. They may all have been replaced.
 func (m *Membership) notifyDemoted(ctx context.Context, s raft.Server) error {
 	h, err := m.Roster.Greet(ctx, string(s.Address))
-	if err != nil || h.RaftID != string(s.ID) || !h.Unseated {
+	if err != nil || h.RaftID != string(s.ID) || !h.NeedsClearance {
 		return nil //nolint:nilerr // it is down, and is asked again later
 	}
 	// Under the lock, the configuration of an established leader is committed. A deposed

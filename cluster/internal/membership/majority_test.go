@@ -137,7 +137,7 @@ func TestDemotionNoticeNeedsCurrentLeader(t *testing.T) {
 		for _, c := range []struct{ deposed, promoted, want bool }{{want: true}, {deposed: true}, {promoted: true}} {
 			w, m := newLeader(t, "n1", "n2", "n3")
 			w.deposed, w.askErr = c.deposed, sent
-			w.change("n3:1", func(h *peer.Hello) { h.Unseated = true })
+			w.change("n3:1", func(h *peer.Hello) { h.NeedsClearance = true })
 			demoted := raft.Server{ID: "n3@a", Address: "n3:1", Suffrage: raft.Nonvoter}
 			if !c.promoted {
 				w.servers[2] = demoted

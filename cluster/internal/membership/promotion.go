@@ -175,7 +175,7 @@ func (p promoter) mayVote(ctx context.Context, s raft.Server) (bool, error) {
 		p.levelIndex[level] = p.Replica.CommitIndex()
 	}
 	readsLog := h.Level >= level || h.Applied >= p.levelIndex[level]
-	return !h.Unseated && readsLog && h.Applied > 0 && h.Applied+maxPromotionLag >= p.Replica.CommitIndex(), nil
+	return !h.NeedsClearance && readsLog && h.Applied > 0 && h.Applied+maxPromotionLag >= p.Replica.CommitIndex(), nil
 }
 
 func (p promoter) promote(ctx context.Context, s raft.Server) error {

@@ -55,7 +55,7 @@ func TestOnlyFitMemberIsPromoted(t *testing.T) {
 		"fit":                       func(*peer.Hello) {},
 		"another server responds":   func(h *peer.Hello) { h.RaftID = "n2@b" },
 		"configured as a non-voter": func(h *peer.Hello) { h.NonVoter = true },
-		"without clearance":         func(h *peer.Hello) { h.Unseated = true },
+		"without clearance":         func(h *peer.Hello) { h.NeedsClearance = true },
 		"far behind":                func(h *peer.Hello) { h.Applied = last - maxPromotionLag - 1 },
 		"unable to read the log":    func(h *peer.Hello) { h.Level, h.Applied = fsm.Level-1, last-1 },
 	} {

@@ -135,7 +135,7 @@ func TestFailedProposal(t *testing.T) {
 // A request joins an open one with its ID only if it is a copy, from the same caller and for the same user.
 func TestOpenRequestIDServesNobodyElse(t *testing.T) {
 	for name, change := range map[string]func(*Request){
-		"another question": func(r *Request) { r.Fingerprint = fsm.Fingerprint{1} },
+		"another question": func(r *Request) { r.Fingerprint = fsm.RequestFingerprint{1} },
 		"another caller":   func(r *Request) { r.User = "bob" },
 		"another user": func(r *Request) {
 			choice := *r.Claim.Choice()

@@ -138,7 +138,7 @@ func TestLedgerConcurrentReaders(t *testing.T) {
 }
 
 // Only one successor of a version may write deltas.
-func TestLineHasOneSuccessor(t *testing.T) {
+func TestLineageHasOneSuccessor(t *testing.T) {
 	line := NewLineage()
 	other := line
 	if e := line.Next(); e.version != 1 {

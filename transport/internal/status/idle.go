@@ -117,8 +117,8 @@ func exemption(p tree.Provider, sample cluster.Sample) string {
 // hasAgent reports whether a provider is on a host that sends heartbeats.
 func hasAgent(p tree.Provider) bool {
 	for ok := true; ok; p, ok = p.Parent() {
-		if pulse, has := p.Heartbeat(); has {
-			return pulse.Every > 0
+		if heartbeat, has := p.Heartbeat(); has {
+			return heartbeat.Every > 0
 		}
 	}
 	return false

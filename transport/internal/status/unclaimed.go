@@ -32,12 +32,12 @@ type process struct {
 // reported returns the processes that agents report.
 func reported(s *tree.State) (all []*process) {
 	for host, uses := range s.Unclaimed() {
-		pulse, _ := host.Heartbeat()
+		heartbeat, _ := host.Heartbeat()
 		for _, u := range uses {
 			if _, claimed := s.FindConsumer(u.Consumer); claimed {
 				continue // claimed anew since the report
 			}
-			p := &process{host: host, login: u.User, job: u.Job, unconfirmed: pulse.SilentSince != 0}
+			p := &process{host: host, login: u.User, job: u.Job, unconfirmed: heartbeat.SilentSince != 0}
 			p.holder = wire.StatusHolder{User: u.User, Command: u.Command, PID: int64(u.PID), Since: treetime.UTC(u.Since)}
 			for _, id := range u.Providers {
 				if device, ok := s.Find(tree.ByUUID(id)); ok {
@@ -80,7 +80,7 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 		for _, a := range r.Allocations {
 			device, exists := s.Find(a.Provider)
 			for host, ok := device, exists; ok; host, ok = host.Parent() {
-				if pulse, has := host.Heartbeat(); has && (pulse.SilentSince != 0 || silence <= missedHeartbeats*time.Duration(pulse.Every)*time.Second+silenceSlack) {
+				if heartbeat, has := host.Heartbeat(); has && (heartbeat.SilentSince != 0 || silence <= missedHeartbeats*time.Duration(heartbeat.Every)*time.Second+silenceSlack) {
 					p.host, p.devices = host, append(p.devices, device)
 					break
 				}
@@ -97,12 +97,12 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 // cordoned returns the processes that only an agent's cordon names. Early agents stored nothing else.
 func cordoned(s *tree.State, known map[uint32][]*process) (all []*process) {
 	hosts := newHostFinder(s)
-	for device := range s.Service().Ended(0) {
+	for device := range s.Service().OutThemselves(0) {
 		if p := cordonedFor(device); p != nil && len(known[device.Number()]) == 0 {
 			if inventory, _ := device.Inventory(gpu.Class); inventory.Used == 0 {
 				p.host = hosts.hostOf(device)
-				pulse, _ := p.host.Heartbeat()
-				p.unconfirmed = pulse.SilentSince != 0
+				heartbeat, _ := p.host.Heartbeat()
+				p.unconfirmed = heartbeat.SilentSince != 0
 				all = append(all, p)
 			}
 		}

@@ -47,8 +47,8 @@ func AddUsage(status *wire.Status, s *tree.State, samples []cluster.Sample) {
 	for _, h := range status.Hosts {
 		maxAge := maxSampleAge
 		if p, ok := s.Find(tree.ParseRef(h.UUID)); ok {
-			if pulse, ok := p.Heartbeat(); ok {
-				maxAge = min(maxAge, 2*time.Duration(pulse.Every)*time.Second+sampleDelay)
+			if heartbeat, ok := p.Heartbeat(); ok {
+				maxAge = min(maxAge, 2*time.Duration(heartbeat.Every)*time.Second+sampleDelay)
 			}
 		}
 		for i := range h.GPUs {

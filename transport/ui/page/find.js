@@ -201,11 +201,11 @@ function remarks({ apart, allocations, untaken = [] }) {
 }
 
 /**
- * isThing reports whether a class also occurs outside computers. It must agree with machinemark.IsGenericClass.
+ * isGenericClass reports whether a class also occurs outside computers. It must agree with machinemark.IsGenericClass.
  * @param {string} cls
  * @returns {boolean}
  */
-const isThing = (cls) => cls.startsWith('CUSTOM_') || cls === 'IPV4_ADDRESS' || cls === 'DISK_GB';
+const isGenericClass = (cls) => cls.startsWith('CUSTOM_') || cls === 'IPV4_ADDRESS' || cls === 'DISK_GB';
 
 /**
  * apartNote warns that a result spans several branches of a tree. It advises the machine mark only for
@@ -217,8 +217,8 @@ const isThing = (cls) => cls.startsWith('CUSTOM_') || cls === 'IPV4_ADDRESS' || 
 function apartNote(apart, classes) {
   const count = apart.branches.length;
   const inOne = 'To keep things in one place, choose rack or lab under "On one". The command\'s --in-one takes any trait.';
-  if (classes.every(isThing)) return h('p', {}, `This result spans ${count} branches of `, providerLink(apart.in), `. ${inOne}`);
-  const advice = classes.some(isThing) ? `${inOne} Only if all of these are computers, mark them:` : 'To mark them:';
+  if (classes.every(isGenericClass)) return h('p', {}, `This result spans ${count} branches of `, providerLink(apart.in), `. ${inOne}`);
+  const advice = classes.some(isGenericClass) ? `${inOne} Only if all of these are computers, mark them:` : 'To mark them:';
   return h('div', {},
     h('p', {}, 'No machine is marked in ', providerLink(apart.in), `, so this result may span ${count} machines. ${advice}`),
     commands(...apart.branches.map((name) => command('treenode trait add', name, 'COMPUTE_NODE'))));

@@ -131,7 +131,7 @@ func (s peerSurvey) trouble(p peerState) string {
 		return "is down"
 	case p.err != nil:
 		return fmt.Sprintf("does not respond (%v)", p.err)
-	case p.Unseated || !p.Member:
+	case p.NeedsClearance || !p.Member:
 		return "does not vote yet"
 	case p.Applied+maxLag < newest:
 		return "is catching up"

@@ -59,7 +59,7 @@ func checkFailureMarkers(dir string, f *findings) {
 	}
 	quarantined, err := filepath.Glob(filepath.Join(dir, "damaged-*"))
 	if err == nil && len(quarantined) > 0 {
-		found, fix := diagnosis.Quarantine(baseNames(quarantined), recentCorruptionCauses(dir))
+		found, fix := diagnosis.DescribeQuarantine(baseNames(quarantined), recentCorruptionCauses(dir))
 		f.Bad(verdictWarn, "damage", dir, found, fix)
 	}
 }

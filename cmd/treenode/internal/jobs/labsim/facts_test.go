@@ -152,8 +152,8 @@ func (b *facts) addProvider(p tree.Provider) {
 			common.operatorCordon = true
 			b.settings[cordonKey(above.Name())] = 1
 		}
-		if pulse, ok := above.Heartbeat(); ok {
-			common.watched, common.silent = true, pulse.SilentSince != 0
+		if heartbeat, ok := above.Heartbeat(); ok {
+			common.watched, common.silent = true, heartbeat.SilentSince != 0
 		}
 	}
 	for _, i := range p.Inventories() {

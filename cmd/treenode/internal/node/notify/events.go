@@ -101,9 +101,9 @@ func (s *scan) addIdleNotices(state *tree.State, now tree.Time) {
 
 func (s *scan) addSilentHosts(state *tree.State, silence cluster.Silence) {
 	var interval time.Duration // heartbeats are staggered, so the machines of one power cut fall silent within this time
-	for host, pulse := range state.Heartbeats() {
-		interval = time.Duration(pulse.Every) * time.Second
-		if pulse.SilentSince != 0 && !isInMaintenance(host) {
+	for host, heartbeat := range state.Heartbeats() {
+		interval = time.Duration(heartbeat.Every) * time.Second
+		if heartbeat.SilentSince != 0 && !isInMaintenance(host) {
 			s.add(event{key: eventKey{kind: silentHost, subject: host.UUID()}, text: literal(host.Name()), spread: interval})
 		}
 	}
