@@ -82,7 +82,8 @@ func (c *checker) noteDaemon(at place, args []string) {
 	case "sudo": // another user has other variables, and another tmux server
 		_, command := splitOptions(rest, "-u", "--user", "-g", "--group")
 		other := newChecker(Job{Args: slices.Concat([]string{"env"}, command), Dir: c.job.Dir, Env: c.job.Env})
-		other.scripts, other.readsGPUs, other.report.Daemons = c.scripts, c.readsGPUs, *d
+		other.scripts, other.readsGPUs = c.scripts, c.readsGPUs
+		other.report.Daemons = *d
 		at.isNested, at.inSudo = true, true
 		other.command(at, other.job.Args)
 		other.noteDaemon(at, other.job.Args)
