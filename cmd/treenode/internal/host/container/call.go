@@ -1,7 +1,7 @@
 package container
 
 import (
-	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -31,41 +31,42 @@ func HasLicence(amounts map[string]int64) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(amounts)), IsLicence)
 }
 
-// composeFiles are the files that Compose reads from its directory if no option names one.
-var composeFiles = []string{
-	"compose.yaml", "compose.yml", "compose.override.yaml", "compose.override.yml",
-	"docker-compose.yaml", "docker-compose.yml", "docker-compose.override.yaml", "docker-compose.override.yml",
+var outsideWarning = []string{
+	`warning: the container starts outside this job. It is not limited to the claimed GPUs, and can outlive the claim. ` +
+		`Make "docker run" itself the job's command, ` +
+		`or give it --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER" in a script, or put "treenode run" inside the container:`,
+	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
+		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
 }
 
-// Call is what a command line of docker, nvidia-docker or podman does.
-type Call struct {
-	// Starts is set if it starts work in a container.
-	Starts bool
-	// FollowsRecipe is set if the container has the job's label, and does not ask for all GPUs.
-	FollowsRecipe bool
-	// creates is set if it makes a container, as opposed to using one that exists.
-	creates bool
-	// isPodman is set if the container's processes descend from the job, and so end with it.
-	isPodman bool
+var composeWarning = []string{
+	`warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`,
+}
+
+// call is what a command line of docker, nvidia-docker or podman does.
+type call struct {
+	// verb is the subcommand, such as "run".
+	verb string
+	// starts is set if the call may start work in a container.
+	starts, isCompose bool
 	// namesDaemon is set if an option chooses the daemon.
 	namesDaemon bool
-	hasLabel    bool
-	// mayHaveMoreOptions is set if a computed word follows the options. It may be the image, or further options.
-	mayHaveMoreOptions bool
-	// files are the files that Compose may read. It is empty for other commands.
-	files []string
+	// isOwn is set if the container has the job's label, or is in the job's project of Compose.
+	isOwn, asksForAllGPUs bool
+	// mayBeOwn is set if isOwn is, or if options that can't be read may have the label.
+	mayBeOwn bool
+	// mayDetach is set if the container may still run when the call returns.
+	mayDetach bool
 }
 
-// CallOf reads a command line, in which unknown stands for the computed parts.
-func CallOf(args []string, unknown string) (c Call) {
+// parseCall reads a command line, in which unknown stands for the computed parts.
+func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 	globals, rest := parseOptions(args[1:])
-	var files []string
-	if len(rest) > 0 && rest[0] == "compose" {
-		var options []option
-		options, rest = parseOptions(rest[1:])
-		globals, files = append(globals, options...), filesOfCompose(options)
-	} else if len(rest) > 0 && rest[0] == "container" {
-		rest = rest[1:]
+	c.isCompose = len(rest) > 0 && rest[0] == "compose"
+	if c.isCompose || (len(rest) > 0 && rest[0] == "container") {
+		var more []option
+		more, rest = parseOptions(rest[1:])
+		globals = append(globals, more...)
 	}
 	if len(rest) == 0 {
 		return c
@@ -74,19 +75,22 @@ func CallOf(args []string, unknown string) (c Call) {
 	if slices.Contains(options, option{"--help", "true"}) {
 		return c
 	}
-	line := strings.Join(rest, " ")
-	hasLabel := strings.Contains(line, Label+"=")
-	return Call{
-		Starts:        slices.Contains([]string{"run", "exec", "start", "up"}, rest[0]),
-		FollowsRecipe: hasLabel && !allGPUs.MatchString(line),
-		creates:       slices.Contains([]string{"run", "create", "up"}, rest[0]),
-		isPodman:      filepath.Base(args[0]) == "podman",
-		namesDaemon:   namesDaemon(globals),
-		hasLabel:      hasLabel || strings.Contains(line, "--label-file"),
-		files:         files,
-
-		mayHaveMoreOptions: len(operands) > 0 && strings.HasPrefix(operands[0], unknown),
+	c.verb, c.namesDaemon = rest[0], namesDaemon(globals)
+	c.starts = slices.Contains([]string{"run", "exec", "start", "restart", "up"}, c.verb)
+	if c.isCompose {
+		c.starts = c.starts || strings.HasPrefix(c.verb, unknown)
+		c.isOwn = strings.HasPrefix((&Command{options: globals}).last("-p", "--project-name").value, projectPrefix)
+		c.mayBeOwn, c.mayDetach = c.isOwn, true
+		return c
 	}
+	if c.verb == "run" {
+		line := strings.Join(rest, " ")
+		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
+		c.isOwn, c.asksForAllGPUs = strings.Contains(line, Label+"="), allGPUs.MatchString(line)
+		c.mayBeOwn = c.isOwn || strings.Contains(line, "--label-file") || (mayHaveMoreOptions && scriptNamesLabel)
+		c.mayDetach = mayHaveMoreOptions || (&Command{options: options}).last("-d", "--detach").isOn()
+	}
+	return c
 }
 
 // namesDaemon reports whether docker's global options choose a daemon.
@@ -94,70 +98,82 @@ func namesDaemon(globals []option) bool {
 	return (&Command{options: globals}).last("-H", "--host", "-c", "--context").value != ""
 }
 
-func filesOfCompose(options []option) (files []string) {
-	for _, o := range options {
-		if o.name == "-f" || o.name == "--file" {
-			files = append(files, o.value)
-		}
-	}
-	if files == nil {
-		return composeFiles
-	}
-	return files
-}
-
-// Caller is the statement of a script that makes a Call.
+// Caller is the statement of a script that calls docker.
 type Caller struct {
 	// Place names the statement in a message.
 	Place string
-	// Env is the job's environment.
-	Env      []string
-	UsesSudo bool
-	// NamesLabel is set if the script has Label anywhere. Computed options, or a file that the script writes, may then have it.
+	// IsDoubtful is set if a condition may be meant to keep the statement out of the job.
+	IsDoubtful bool
+	UsesSudo   bool
+	// SetsDaemon is set if the script has set a variable that chooses the daemon.
+	SetsDaemon bool
+	// NamesLabel is set if the script has Label anywhere, so that computed options may have it.
 	NamesLabel bool
-	// Read returns the text of a file that the statement names, or nil.
-	Read func(path string) []byte
+	// RunsTreenode is set if the container's command makes a claim of its own.
+	RunsTreenode bool
 }
 
-// Calls follows the calls of a job's scripts in their order.
+// Calls collects what the calls of docker in a job's scripts leave to the daemon.
 type Calls struct {
-	// hasLabelled is set once a call has made a container with the label. Later calls of "exec" and "start" count as using that container.
-	hasLabelled bool
+	// Unstoppable is the refusal for a job with a licence or an id. It is nil if the job could stop all its containers.
+	Unstoppable error
+	// hasOwn is set once a container of the job may run in the background. A later "docker exec" counts as using that container.
+	hasOwn                 bool
+	hasOutside, hasCompose bool
 }
 
-// Add returns an error if the call starts work that the job could not stop, and that could therefore outlive a licence. The job finds
-// its containers by their label, in its own daemon, and without sudo. A trap is no substitute, because it does not run after SIGKILL.
-func (s *Calls) Add(c Call, by Caller) error {
-	labels := c.creates && c.mayHaveLabel(by)
-	s.hasLabelled = s.hasLabelled || labels
-	var remedy string
+// Add adds the next command line of docker, nvidia-docker or podman, in which unknown stands for the computed parts.
+func (s *Calls) Add(args []string, unknown string, by Caller) {
+	c := parseCall(args, unknown, by.NamesLabel)
+	if !c.starts {
+		return
+	}
+	if c.verb == "exec" && !c.isCompose && s.hasOwn {
+		c.isOwn, c.mayBeOwn = true, true
+	}
+	s.hasOwn = s.hasOwn || (c.mayBeOwn && c.mayDetach)
+	s.hasCompose = s.hasCompose || (c.isCompose && c.isOwn)
+	s.hasOutside = s.hasOutside || ((!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode)
+	// Podman's containers descend from the job, and so end with it.
+	if remedy := c.remedy(by); remedy != "" && s.Unstoppable == nil && !by.IsDoubtful && filepath.Base(args[0]) != "podman" {
+		s.Unstoppable = fmt.Errorf(`%s starts work in a container that treenode could not stop, so the job's licence or id could be given out again `+
+			`while that work runs. Make "docker run" itself the job's command, or %s`, by.Place, remedy)
+	}
+}
+
+// remedy says what must change so that the job can stop the call's container, or returns "" if it can. The job finds its containers
+// in its own daemon, and without sudo. A trap is no substitute, because it does not run after SIGKILL.
+func (c call) remedy(by Caller) string {
 	switch {
-	case !c.Starts || c.isPodman:
-		return nil
-	case c.namesDaemon:
-		remedy = "call docker without --host and --context"
-	case by.UsesSudo && (c.files != nil || localDaemon(by.Env) == ""): // sudo keeps the job's variables from Compose
-		remedy = "call docker without sudo"
-	case labels, !c.creates && s.hasLabelled:
-		return nil
-	case c.files != nil:
-		remedy = `start the services in this job, each with labels: ["` + Label + `=${TREENODE_CONSUMER}"] in Compose's file`
-	case c.creates:
-		remedy = "call it in a script with " + labelOption
-	default:
-		remedy = "create the container in this job, with " + labelOption
+	case by.UsesSudo:
+		return "call docker without sudo"
+	case c.namesDaemon || by.SetsDaemon:
+		return "choose the daemon with DOCKER_HOST or DOCKER_CONTEXT before you start the job, and not within it"
+	case c.mayBeOwn:
+		return ""
+	case c.isCompose:
+		return `call Compose in a script, each time with -p "` + projectPrefix + `$TREENODE_CONSUMER" before its command`
+	case c.verb == "run":
+		return "call it in a script with " + labelOption
+	case c.verb == "exec":
+		return "first start that container in the same script, with docker run --detach " + labelOption
 	}
-	return fmt.Errorf(`%s starts work in a container that treenode could not stop, so the job's licence or id could be given out again while that work runs. `+
-		`Make "docker run" itself the job's command, or %s`, by.Place, remedy)
+	return "start a new container in a script, with docker run " + labelOption // a container keeps the label of the job that has created it
 }
 
-func (c Call) mayHaveLabel(by Caller) bool {
-	if c.hasLabel || c.files == nil {
-		return c.hasLabel || (c.mayHaveMoreOptions && by.NamesLabel)
+// Merge adds the findings for another job of the same sweep.
+func (s *Calls) Merge(other Calls) {
+	s.Unstoppable = cmp.Or(s.Unstoppable, other.Unstoppable)
+	s.hasOutside, s.hasCompose = s.hasOutside || other.hasOutside, s.hasCompose || other.hasCompose
+}
+
+// Warning returns the lines of a warning if a container is not limited to the job's time and GPUs, or else nil.
+func (s Calls) Warning() []string {
+	switch {
+	case s.hasOutside:
+		return outsideWarning
+	case s.hasCompose:
+		return composeWarning
 	}
-	var text []byte
-	for _, file := range c.files {
-		text = append(text, by.Read(file)...)
-	}
-	return bytes.Contains(text, []byte(Label)) || (text == nil && by.NamesLabel)
+	return nil
 }

@@ -84,20 +84,25 @@ func (j Job) noteShutdown(result *process.Result) {
 func (j Job) groupOf(args, env []string) (*group, bool) {
 	path, found := process.LookPath(args[0], env)
 	d := docker{args: append([]string{path}, args[1:]...), env: env}
-	return &group{docker: d, label: labelOf(env), report: j.Report}, found
+	return &group{docker: d, labels: []string{labelOf(env)}, report: j.Report}, found
 }
 
-// stopAfterScript stops the containers to which a script has given the job's label. Most jobs have none, so it asks only a
-// local daemon that the user may use. It does not wait for a daemon that is down.
+// stopAfterScript stops the containers to which a script has given the job's label or project. Most jobs have none, so a job
+// without a licence asks only a local daemon that the user may use. No job waits for a daemon that is down.
 func (j Job) stopAfterScript(env []string, kill *deadline) {
-	host := localDaemon(env)
-	if host == "" {
-		return
+	args := []string{"docker"}
+	if !j.HoldsLicence {
+		host := localDaemon(env)
+		if host == "" {
+			return
+		}
+		args = append(args, "--host", host)
 	}
-	containers, found := j.groupOf([]string{"docker", "--host", host}, env)
+	containers, found := j.groupOf(args, env)
 	if !found {
 		return
 	}
+	containers.labels = append(containers.labels, projectLabel+"="+projectPrefix+process.Getenv(env, process.ConsumerVariable))
 	if left, err := containers.unfinished(); err == nil && len(left) > 0 {
 		containers.stop(kill)
 	}

@@ -47,7 +47,8 @@ func (d *deadline) hasPassed() bool {
 // group is the containers of one job.
 type group struct {
 	docker docker
-	label  string
+	// labels are alternatives: a container with any of them is the job's.
+	labels []string
 	report func(text string)
 }
 
@@ -75,15 +76,20 @@ const staleState = "container state improper: stopped"
 
 // unfinished returns the state of each container that has not ended, by its ID.
 func (g *group) unfinished() (map[string]string, error) {
-	out, err := g.call("ps", "--all", "--filter", "label="+g.label, "--format", "{{.ID}} {{.State}}")
 	states := map[string]string{}
-	for line := range strings.Lines(out) {
-		// Podman 4.3 describes the state, as in "Exited (0) 2 seconds ago".
-		if words := strings.Fields(strings.ToLower(line)); len(words) > 1 && !slices.Contains(endedStates, words[1]) {
-			states[words[0]] = words[1]
+	for _, label := range g.labels { // one call would list only the containers that have all labels
+		out, err := g.call("ps", "--all", "--filter", "label="+label, "--format", "{{.ID}} {{.State}}")
+		if err != nil {
+			return nil, err
+		}
+		for line := range strings.Lines(out) {
+			// Podman 4.3 describes the state, as in "Exited (0) 2 seconds ago".
+			if words := strings.Fields(strings.ToLower(line)); len(words) > 1 && !slices.Contains(endedStates, words[1]) {
+				states[words[0]] = words[1]
+			}
 		}
 	}
-	return states, err
+	return states, nil
 }
 
 // stop sends SIGTERM to the containers, and SIGKILL from the deadline on. It returns when all have ended, or after
@@ -98,7 +104,7 @@ func (g *group) stop(kill *deadline) {
 		case err != nil && time.Since(responded) < maxOutage:
 			continue
 		case err != nil:
-			g.report(fmt.Sprintf("warning: the job's container may still run, because Docker does not respond (%v). Its label is %s", err, g.label))
+			g.report(fmt.Sprintf("warning: the job's container may still run, because Docker does not respond (%v). Its label is %s", err, strings.Join(g.labels, " or ")))
 			return
 		case len(states) == 0:
 			return

@@ -24,6 +24,7 @@ cd "${0%/*}"
 [ "$1" != --host ] || shift 2
 case $* in
 "ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
+"ps "*) exit ;;
 *unlucky) [ -e failed ] || { : >failed; exit 1; }; echo exited >unlucky.state ;;
 *"SIGTERM slow") ;;
 *immortal) echo permission denied >&2; exit 1 ;;
@@ -100,7 +101,7 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 func TestJobKeepsItsGPUsWhileDockerIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		containers := group{docker: docker{args: []string{""}}, report: func(string) {}}
+		containers := group{docker: docker{args: []string{""}}, labels: []string{"treenode.claim=c"}, report: func(string) {}}
 		containers.stop(new(deadline))
 		if got := time.Since(began); got != maxOutage {
 			t.Errorf("got the end after %v, want %v", got, maxOutage)
@@ -115,7 +116,7 @@ func TestContainerThatOutlastsSIGKILLIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, began := fakeDocker(t, map[string]string{"immortal": "running"}), time.Now()
 		var reports []string
-		containers := group{docker: docker{args: []string{dir + "/docker"}}, label: "treenode.claim=c", report: func(text string) {
+		containers := group{docker: docker{args: []string{dir + "/docker"}}, labels: []string{"treenode.claim=c"}, report: func(text string) {
 			reports = append(reports, text)
 			noError(t, os.WriteFile(dir+"/immortal.state", []byte("dead\n"), 0o600))
 		}}
@@ -132,7 +133,7 @@ func TestWatchdogHoldsTheLocks(t *testing.T) {
 	noError(t, syscall.Pipe2(pipe[:], syscall.O_CLOEXEC|syscall.O_NONBLOCK))
 	defer syscall.Close(pipe[0])
 	dir := fakeDocker(t, map[string]string{"a": "running"})
-	containers := group{docker: docker{args: []string{dir + "/docker"}}, label: "treenode.claim=c"}
+	containers := group{docker: docker{args: []string{dir + "/docker"}}, labels: []string{"treenode.claim=c"}}
 	dismiss, err := containers.watch(process.Control{Locks: pipe[1:]})
 	noError(t, errors.Join(err, syscall.Close(pipe[1])))
 	if n, err := syscall.Read(pipe[0], make([]byte, 1)); !errors.Is(err, syscall.EAGAIN) {
@@ -147,7 +148,7 @@ func TestWatchdogHoldsTheLocks(t *testing.T) {
 func TestWatchdogStopsTheContainerOfADeadSupervisor(t *testing.T) {
 	dir := fakeDocker(t, map[string]string{"a": "running"})
 	noError(t, os.Symlink("/dev/fd/3", dir+"/log"))
-	order, err := json.Marshal(watchOrder{Docker: []string{dir + "/docker"}, Label: "treenode.claim=c", Grace: time.Hour})
+	order, err := json.Marshal(watchOrder{Docker: []string{dir + "/docker"}, Labels: []string{"treenode.claim=c"}, Grace: time.Hour})
 	noError(t, err)
 	log, logWriter, err := os.Pipe()
 	noError(t, err)

@@ -21,7 +21,7 @@ import (
 // spares the watchdog.
 type watchOrder struct {
 	Docker []string
-	Label  string
+	Labels []string
 	Grace  time.Duration
 }
 
@@ -56,7 +56,7 @@ func (g *group) watch(control process.Control) (dismiss func(), _ error) {
 		_, _ = io.WriteString(orders, "{}")
 		_ = cmd.Wait()
 	}
-	err = json.NewEncoder(orders).Encode(watchOrder{Docker: g.docker.args, Label: g.label, Grace: control.OrphanGrace})
+	err = json.NewEncoder(orders).Encode(watchOrder{Docker: g.docker.args, Labels: g.labels, Grace: control.OrphanGrace})
 	if err == nil {
 		_, err = replies.Read(make([]byte, 1))
 	}
@@ -89,6 +89,6 @@ func runWatchdog() {
 	}
 	var kill deadline
 	kill.shorten(order.Grace)
-	containers := group{docker: docker{args: order.Docker}, label: order.Label, report: func(string) {}}
+	containers := group{docker: docker{args: order.Docker}, labels: order.Labels, report: func(string) {}}
 	containers.stop(&kill)
 }

@@ -19,14 +19,6 @@ import (
 // tmuxDialTimeout limits the look for a tmux server.
 const tmuxDialTimeout = time.Second
 
-var dockerWarning = []string{
-	`warning: the container starts outside this job. It is not limited to the claimed GPUs, and can outlive the claim. ` +
-		`Make "docker run" itself the job's command, ` +
-		`or give it --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" --label "treenode.claim=$TREENODE_CONSUMER" in a script, or put "treenode run" inside the container:`,
-	`  docker run --rm --gpus all --network host -v /run/treenode:/run/treenode:ro -v ~/.config/treenode:/config/treenode:ro -e XDG_CONFIG_HOME=/config ` +
-		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
-}
-
 var tmuxWarning = []string{
 	`warning: a tmux server is already running, and starts the session outside this job. The session is not limited to the claimed GPUs, and can outlive the claim. Put "treenode run" inside tmux:`,
 	`  tmux new-session -d -s NAME 'treenode run --gpus 1 -- COMMAND'`,
@@ -34,10 +26,7 @@ var tmuxWarning = []string{
 
 // Daemons are the daemons to which a job may leave its work.
 type Daemons struct {
-	// Unstoppable is the refusal for a job with a licence or an id. It is nil if treenode could stop all the job's containers.
-	Unstoppable  error
-	calls        container.Calls
-	hasContainer bool
+	Containers container.Calls
 	// tmux has the arguments of each call of tmux.
 	tmux [][]string
 }
@@ -45,8 +34,8 @@ type Daemons struct {
 // Warning returns the lines of a warning if a daemon would do the job's work now, or else nil.
 func (d Daemons) Warning() []string {
 	switch {
-	case d.hasContainer:
-		return dockerWarning
+	case d.Containers.Warning() != nil:
+		return d.Containers.Warning()
 	case slices.ContainsFunc(d.tmux, usesRunningTmux):
 		return tmuxWarning
 	}
@@ -61,12 +50,10 @@ func (c *checker) noteDaemon(at place, args []string) {
 	inv, d := unwrap(args), &c.report.Daemons
 	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
 	case "docker", "nvidia-docker", "podman":
-		call := container.CallOf(inv.args, unknown)
-		d.hasContainer = d.hasContainer || (call.Starts && !call.FollowsRecipe && !slices.Contains(rest, ownProgram))
-		by := container.Caller{Place: at.String(), Env: c.job.Env, UsesSudo: at.inSudo, NamesLabel: at.namesLabel, Read: c.read}
-		if err := d.calls.Add(call, by); !at.isDoubtful {
-			d.Unstoppable = cmp.Or(d.Unstoppable, err)
-		}
+		d.Containers.Add(inv.args, unknown, container.Caller{
+			Place: at.String(), IsDoubtful: at.isDoubtful, UsesSudo: at.inSudo, NamesLabel: at.namesLabel,
+			SetsDaemon: c.assigned["DOCKER_HOST"] || c.assigned["DOCKER_CONTEXT"], RunsTreenode: slices.Contains(rest, ownProgram),
+		})
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable
 			c.containerGPUs(at, container.GPURequestOf(inv.args, unknown))
 		}

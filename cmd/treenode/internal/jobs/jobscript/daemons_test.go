@@ -21,6 +21,10 @@ func TestDaemonWarning(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	dockerWarning := Check(Job{Args: []string{"docker", "run", "x"}}).Daemons.Warning()
+	if len(dockerWarning) == 0 || !strings.Contains(dockerWarning[0], "can outlive the claim") {
+		t.Fatalf("got the warning %q for a container, want one that it can outlive the claim", dockerWarning)
+	}
 	check := func(args, want []string) {
 		t.Helper()
 		if got := Check(Job{Args: args}).Daemons.Warning(); !slices.Equal(got, want) {
@@ -55,15 +59,17 @@ func TestDaemonWarning(t *testing.T) {
 	const label = ` --label "treenode.claim=$TREENODE_CONSUMER" `
 	const recipe = `--gpus "\"device=$NVIDIA_VISIBLE_DEVICES\""` + label
 	for script, want := range map[string][]string{
-		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log": dockerWarning,
-		"if [ $SLURM_JOB_ID ]; then a; else docker run x; fi":   dockerWarning,
-		"f() { podman run x; }; if true; then f; fi":            dockerWarning,
-		`engine="sudo docker"; id=$($engine run -d x)`:          dockerWarning,
-		"docker run --gpus all" + label + "x":                   dockerWarning,
-		"docker run " + recipe + "x":                            nil,
-		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`: nil,
-		"docker run --gpus all x treenode run -- train":         nil,
-		"unused() { docker run x; }; sudo bash job.sh":          nil,
+		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log":    dockerWarning,
+		"if [ $SLURM_JOB_ID ]; then a; else docker run x; fi":      dockerWarning,
+		"f() { podman run x; }; if true; then f; fi":               dockerWarning,
+		`engine="sudo docker"; id=$($engine run -d x)`:             dockerWarning,
+		"docker run --gpus all" + label + "x":                      dockerWarning,
+		"docker run " + recipe + "x":                               nil,
+		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`:    nil,
+		"docker run -d " + recipe + "x; docker exec x train":       nil,
+		`docker compose -p "treenode-claim-$TREENODE_CONSUMER" up`: {`warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`},
+		"docker run --gpus all x treenode run -- train":            nil,
+		"unused() { docker run x; }; sudo bash job.sh":             nil,
 	} {
 		inHome(t, map[string]string{"job.sh": script})
 		check([]string{"bash", "job.sh", script}, want)

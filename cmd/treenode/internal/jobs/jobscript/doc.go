@@ -14,7 +14,7 @@
 //   - A scheduler's variable counts as unset if it is set only by eval, or by a sourced file with a computed path.
 //   - A script that the job itself rewrites before it runs it, as with dos2unix, is judged by its present text.
 //   - A line that the parser can't read, even after repairs, is checked only by patterns, like a Python script.
-//   - Python's imports, here-documents with code, Makefiles, and the scripts inside a container are not read.
+//   - Python's imports, here-documents with code, Makefiles, the files of Compose, and the scripts inside a container are not read.
 //   - Once a script has read the job's own GPUs, any computed selection counts as made from them, unless a shell has counted it.
 //   - A job that has got an array's index passes it on to a sweep that it submits, where the variable then counts as set.
 //

@@ -35,10 +35,10 @@ func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
 
 // CheckStoppable refuses a job whose licence or id could be given out again while a container of its script still uses it.
 func CheckStoppable(q wire.Question, args []string, daemons jobscript.Daemons) error {
-	if command, err := container.Parse(args); command != nil || err != nil || daemons.Unstoppable == nil || !asksForLicence(q) {
+	if command, err := container.Parse(args); command != nil || err != nil || !asksForLicence(q) {
 		return nil //nolint:nilerr // the job's own "docker run" gets the label, and has its own checks
 	}
-	return daemons.Unstoppable
+	return daemons.Containers.Unstoppable
 }
 
 func asksForLicence(q wire.Question) bool {

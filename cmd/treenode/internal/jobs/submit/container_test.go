@@ -1,9 +1,6 @@
 package submit
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
@@ -12,20 +9,14 @@ import (
 
 func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 	const label = ` --label "treenode.claim=$TREENODE_CONSUMER" `
+	const project = ` -p "treenode-claim-$TREENODE_CONSUMER" `
 	asking := func(class string) wire.Question {
 		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, class: 1}}}}
 	}
-	licence, dir := asking("CUSTOM_LICENCE"), t.TempDir()
-	const labelled = "services: {x: {image: x, labels: [\"treenode.claim=${TREENODE_CONSUMER}\"]}}"
-	for name, text := range map[string]string{"compose.yaml": "services: {x: {image: x}}", "own.yaml": labelled, "sub/docker-compose.yml": labelled} {
-		path := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	licence := asking("CUSTOM_LICENCE")
 	check := func(q wire.Question, isRefused bool, args ...string) {
 		t.Helper()
-		report := jobscript.Check(jobscript.Job{Args: args, Dir: dir, Env: []string{"DOCKER_HOST=unix://" + dir + "/missing"}})
+		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder"}})
 		if err := CheckStoppable(q, args, report.Daemons); (err != nil) != isRefused {
 			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
 		}
@@ -50,24 +41,30 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"trap 'docker rm -f c' EXIT; docker run -d --name c x; work": true,
 		"docker -H ssh://other run" + label + "x":                    true,
 
+		"export DOCKER_HOST=ssh://other; docker run" + label + "x": true,
+		"DOCKER_CONTEXT=other docker run" + label + "x":            true,
+		"sudo bash -c 'docker run" + label + "x'":                  true,
+
 		"docker exec tools work":                                    true,
 		"docker container start -a tools":                           true,
-		"docker exec tools work; docker run" + label + "x":          true,
+		"docker restart tools":                                      true,
+		"docker exec tools work; docker run -d" + label + "x":       true,
+		"docker run --rm" + label + "x; docker exec tools work":     true,
+		"docker create --name c" + label + "x; docker start -a c":   true, // c may be an earlier job's
 		"c=$(docker run -d" + label + "x); docker exec $c work":     false,
-		"docker create --name c" + label + "x; docker start -a c":   false,
 		"c=$(docker create x); docker cp $c:/out .; docker rm $c":   false,
 		"podman exec tools work; podman-compose up; docker logs db": false,
 
-		"docker compose up":                                                true,
-		"docker-compose run --rm x":                                        true,
-		"docker compose -f own.yaml exec x work":                           true,
-		"sudo docker compose -f own.yaml up":                               true,
-		"docker run" + label + "x; docker compose up":                      true,
-		"docker compose build; docker compose down":                        false,
-		"docker compose run --rm" + label + "x":                            false,
-		"docker compose -f compose.yaml --file=own.yaml up":                false,
-		"cd sub; docker-compose up -d; docker-compose exec x work":         false,
-		"echo '" + labelled + "' >new.yaml; docker compose -f new.yaml up": false,
+		"docker compose up":                                                                     true,
+		"docker-compose run --rm" + label + "x":                                                 true, // the services that x depends on lack the label
+		"docker compose -p fixed exec x work":                                                   true,
+		"sudo docker compose" + project + "up":                                                  true,
+		"docker run -d" + label + "x; docker compose up":                                        true,
+		`dc() { docker-compose "$@"; }; dc up -d`:                                               true,
+		"docker compose build; docker compose down":                                             false,
+		`cd "$(dirname "$0")"; docker compose -f "$(pwd)/a.yml"` + project + "up":               false,
+		"dc() { docker-compose" + project + `"$@"; }; dc up -d; docker exec $(dc ps -q x) work`: false,
+		`p=treenode-claim-$TREENODE_CONSUMER; docker compose --project-name="$p" run x`:         false,
 	} {
 		check(licence, isRefused, "bash", "-c", script)
 	}
