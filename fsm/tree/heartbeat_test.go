@@ -28,7 +28,7 @@ func TestMissedHeartbeats(t *testing.T) {
 			}
 		}
 		ended := 0
-		for p := range s.Service().OutThemselves(0) {
+		for p := range s.Service().ProvidersOut(0) {
 			equal(t, "taken out of service", p.Name(), "host")
 			ended++
 		}

@@ -18,7 +18,7 @@ func TestService(t *testing.T) {
 			causes[cause] = true
 		}
 		n := 0
-		for p := range v.OutThemselves(0) {
+		for p := range v.ProvidersOut(0) {
 			n++
 			if !causes[p.Name()] {
 				t.Errorf("%s is told as taken out of service", p.Name())

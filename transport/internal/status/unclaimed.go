@@ -97,7 +97,7 @@ func unconfirmed(s *tree.State, now tree.Time) (all []*process) {
 // cordoned returns the processes that only an agent's cordon names. Early agents stored nothing else.
 func cordoned(s *tree.State, known map[uint32][]*process) (all []*process) {
 	hosts := newHostFinder(s)
-	for device := range s.Service().OutThemselves(0) {
+	for device := range s.Service().ProvidersOut(0) {
 		if p := cordonedFor(device); p != nil && len(known[device.Number()]) == 0 {
 			if inventory, _ := device.Inventory(gpu.Class); inventory.Used == 0 {
 				p.host = hosts.hostOf(device)
