@@ -14,6 +14,10 @@ import (
 
 // This file tells whether a container that treenode does not start itself ends with its job.
 
+// ClaimPlaceholder is the value of TREENODE_CONSUMER while a script is checked, because the claim does not exist yet. A command
+// lacks it if the user's own shell has expanded the variable.
+const ClaimPlaceholder = "UUID-OF-THE-CLAIM"
+
 // labelOption is how a script gives a container the job's label.
 const labelOption = `--label "` + Label + `=$TREENODE_CONSUMER"`
 
@@ -76,19 +80,20 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 		return c
 	}
 	c.verb, c.namesDaemon = rest[0], namesDaemon(globals)
-	c.starts = slices.Contains([]string{"run", "exec", "start", "restart", "up"}, c.verb)
+	c.starts = slices.Contains([]string{"run", "exec", "start", "restart", "unpause", "up", "scale", "watch"}, c.verb)
 	if c.isCompose {
 		c.starts = c.starts || strings.HasPrefix(c.verb, unknown)
-		c.isOwn = strings.HasPrefix((&Command{options: globals}).last("-p", "--project-name").value, projectPrefix)
+		c.isOwn = (&Command{options: globals}).last("-p", "--project-name").value == projectPrefix+ClaimPlaceholder
 		c.mayBeOwn, c.mayDetach = c.isOwn, true
 		return c
 	}
 	if c.verb == "run" {
 		line := strings.Join(rest, " ")
 		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
-		c.isOwn, c.asksForAllGPUs = strings.Contains(line, Label+"="), allGPUs.MatchString(line)
+		c.isOwn = strings.Contains(line, Label+"="+ClaimPlaceholder) || strings.Contains(line, Label+"="+unknown)
+		c.asksForAllGPUs = allGPUs.MatchString(line)
 		c.mayBeOwn = c.isOwn || strings.Contains(line, "--label-file") || (mayHaveMoreOptions && scriptNamesLabel)
-		c.mayDetach = mayHaveMoreOptions || (&Command{options: options}).last("-d", "--detach").isOn()
+		c.mayDetach = (mayHaveMoreOptions && !c.isOwn) || (&Command{options: options}).last("-d", "--detach").isOn()
 	}
 	return c
 }
@@ -101,10 +106,8 @@ func namesDaemon(globals []option) bool {
 // Caller is the statement of a script that calls docker.
 type Caller struct {
 	// Place names the statement in a message.
-	Place string
-	// IsDoubtful is set if a condition may be meant to keep the statement out of the job.
-	IsDoubtful bool
-	UsesSudo   bool
+	Place    string
+	UsesSudo bool
 	// SetsDaemon is set if the script has set a variable that chooses the daemon.
 	SetsDaemon bool
 	// NamesLabel is set if the script has Label anywhere, so that computed options may have it.
@@ -128,14 +131,12 @@ func (s *Calls) Add(args []string, unknown string, by Caller) {
 	if !c.starts {
 		return
 	}
-	if c.verb == "exec" && !c.isCompose && s.hasOwn {
-		c.isOwn, c.mayBeOwn = true, true
-	}
+	c.mayBeOwn = c.mayBeOwn || (c.verb == "exec" && !c.isCompose && s.hasOwn)
 	s.hasOwn = s.hasOwn || (c.mayBeOwn && c.mayDetach)
 	s.hasCompose = s.hasCompose || (c.isCompose && c.isOwn)
 	s.hasOutside = s.hasOutside || ((!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode)
 	// Podman's containers descend from the job, and so end with it.
-	if remedy := c.remedy(by); remedy != "" && s.Unstoppable == nil && !by.IsDoubtful && filepath.Base(args[0]) != "podman" {
+	if remedy := c.remedy(by); remedy != "" && s.Unstoppable == nil && filepath.Base(args[0]) != "podman" {
 		s.Unstoppable = fmt.Errorf(`%s starts work in a container that treenode could not stop, so the job's licence or id could be given out again `+
 			`while that work runs. Make "docker run" itself the job's command, or %s`, by.Place, remedy)
 	}
@@ -152,7 +153,7 @@ func (c call) remedy(by Caller) string {
 	case c.mayBeOwn:
 		return ""
 	case c.isCompose:
-		return `call Compose in a script, each time with -p "` + projectPrefix + `$TREENODE_CONSUMER" before its command`
+		return `call Compose in a script, each time with -p "` + projectPrefix + `$TREENODE_CONSUMER" as its first option`
 	case c.verb == "run":
 		return "call it in a script with " + labelOption
 	case c.verb == "exec":

@@ -22,7 +22,7 @@ var switches = []string{
 	"--env-host", "--http-proxy", "--no-hostname", "--no-hosts", "--passwd", "--read-only-tmpfs", "--replace", "--rmi", "--rootfs",
 	"--tls-verify", "--unsetenv-all",
 	// Only Compose has these.
-	"--all-resources", "--compatibility", "--dry-run", "--no-ansi", "--verbose",
+	"--all-resources", "--compatibility", "--dry-run", "--no-ansi", "--skip-hostname-check", "--verbose",
 }
 
 // option is one option of a command line. A switch that is given without a value has the value "true".

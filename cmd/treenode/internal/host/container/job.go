@@ -87,8 +87,9 @@ func (j Job) groupOf(args, env []string) (*group, bool) {
 	return &group{docker: d, labels: []string{labelOf(env)}, report: j.Report}, found
 }
 
-// stopAfterScript stops the containers to which a script has given the job's label or project. Most jobs have none, so a job
-// without a licence asks only a local daemon that the user may use. No job waits for a daemon that is down.
+// stopAfterScript stops the containers to which a script has given the job's label or project, and removes that project's networks.
+// Most jobs have none, so a job without a licence asks only a local daemon that the user may use, and a first call that fails is
+// not repeated.
 func (j Job) stopAfterScript(env []string, kill *deadline) {
 	args := []string{"docker"}
 	if !j.HoldsLicence {
@@ -102,10 +103,14 @@ func (j Job) stopAfterScript(env []string, kill *deadline) {
 	if !found {
 		return
 	}
-	containers.labels = append(containers.labels, projectLabel+"="+projectPrefix+process.Getenv(env, process.ConsumerVariable))
-	if left, err := containers.unfinished(); err == nil && len(left) > 0 {
+	project := projectLabel + "=" + projectPrefix + process.Getenv(env, process.ConsumerVariable)
+	containers.labels = append(containers.labels, project)
+	if left, err := containers.unfinished(); len(left) > 0 {
 		containers.stop(kill)
+	} else if err != nil {
+		return
 	}
+	containers.removeNetworks(project)
 }
 
 // localDaemon returns the address of the job's daemon if that is local and the user may use it, and otherwise "".

@@ -74,13 +74,13 @@ var endedStates = []string{"exited", "dead", "stopped"}
 // the end from conmon, which is one of the job's processes, and so gets SIGKILL together with the container.
 const staleState = "container state improper: stopped"
 
-// unfinished returns the state of each container that has not ended, by its ID.
+// unfinished returns the state of each container that has not ended, by its ID. With an error, the result is incomplete.
 func (g *group) unfinished() (map[string]string, error) {
 	states := map[string]string{}
 	for _, label := range g.labels { // one call would list only the containers that have all labels
 		out, err := g.call("ps", "--all", "--filter", "label="+label, "--format", "{{.ID}} {{.State}}")
 		if err != nil {
-			return nil, err
+			return states, err
 		}
 		for line := range strings.Lines(out) {
 			// Podman 4.3 describes the state, as in "Exited (0) 2 seconds ago".
@@ -148,6 +148,17 @@ func (g *group) finishRemoval(id string) {
 	_, _ = g.call("stop", "--time", "0", id) // Podman 4.3 can't remove the container before this, whether or not it succeeds
 	if _, err := g.call("rm", "--force", id); err != nil {
 		g.report("warning: the job's container " + id + " has ended, but is not removed: " + err.Error())
+	}
+}
+
+// removeNetworks removes the networks with a label. Docker has addresses for only about 30, which all its users share.
+func (g *group) removeNetworks(label string) {
+	out, err := g.call("network", "ls", "--quiet", "--filter", "label="+label)
+	if ids := strings.Fields(out); err == nil && len(ids) > 0 {
+		_, err = g.call(append([]string{"network", "rm"}, ids...)...)
+	}
+	if err != nil {
+		g.report(fmt.Sprintf("warning: Docker's networks with the label %s may remain: %v", label, err))
 	}
 }
 

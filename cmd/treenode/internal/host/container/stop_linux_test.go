@@ -19,12 +19,14 @@ import (
 
 // dockerScript keeps the state of each container of the claim c in a file, and logs the calls that change containers.
 // The container "slow" ignores SIGTERM, and the first signal for "unlucky" fails. All signals for "immortal" fail.
+// With "flaky", the first search for another label fails.
 const dockerScript = `#!/bin/sh
 cd "${0%/*}"
 [ "$1" != --host ] || shift 2
 case $* in
 "ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
-"ps "*) exit ;;
+"ps "*) [ ! -e flaky.state ] || [ -e flaked ] || { echo >flaked; exit 1; }; exit ;;
+"network ls "*) exit ;;
 *unlucky) [ -e failed ] || { : >failed; exit 1; }; echo exited >unlucky.state ;;
 *"SIGTERM slow") ;;
 *immortal) echo permission denied >&2; exit 1 ;;
@@ -71,6 +73,7 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 		},
 		"a lost claim":        {command: "docker run img", states: running, stops: []time.Duration{time.Minute, 0, time.Hour}, want: []string{"SIGKILL a"}, takes: pollInterval},
 		"a licence":           {command: "sh", states: running, licence: true, want: []string{"SIGTERM a"}, takes: pollInterval},
+		"a failed search":     {command: "sh", states: map[string]string{"flaky": "running"}, licence: true, want: []string{"SIGTERM flaky"}, takes: pollInterval},
 		"a script that fails": {command: "sh", states: running, result: process.Result{Code: 1}, want: []string{"SIGTERM a"}, takes: pollInterval},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -42,7 +42,7 @@ func (s *shell) expand(words ...*syntax.Word) (texts []string) {
 				value = s.env[nameOf(p)]
 			}
 			switch {
-			case p.Exp == nil && p.Repl == nil:
+			case p.Exp == nil && p.Repl == nil, p.Exp != nil && p.Exp.Op == syntax.ErrorUnsetOrNull:
 				return cmp.Or(value, unknown)
 			case p.Exp != nil && p.Exp.Op == syntax.DefaultUnsetOrNull && p.Exp.Word != nil:
 				return cmp.Or(value, s.expand(p.Exp.Word)[0])

@@ -16,7 +16,7 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 	licence := asking("CUSTOM_LICENCE")
 	check := func(q wire.Question, isRefused bool, args ...string) {
 		t.Helper()
-		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder"}})
+		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder", "TREENODE_CONSUMER=outer"}})
 		if err := CheckStoppable(q, args, report.Daemons); (err != nil) != isRefused {
 			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
 		}
@@ -55,6 +55,20 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"c=$(docker create x); docker cp $c:/out .; docker rm $c":   false,
 		"podman exec tools work; podman-compose up; docker logs db": false,
 
+		"docker compose -p treenode-claim- up":                               true, // the user's shell has expanded the variable
+		"docker run --label treenode.claim= x":                               true,
+		"docker compose -p treenode-claim-$TREENODE_CONSUMER-test up":        true,
+		`[ -n "$CUDA_VISIBLE_DEVICES" ] || exit; docker compose up`:          true,
+		"docker run" + label + "$(cat image); docker exec tools work":        true,
+		`bash -c "docker run --label treenode.claim=$TREENODE_CONSUMER x"`:   false,
+		`trap "docker run --label treenode.claim=$TREENODE_CONSUMER x" EXIT`: false,
+		`eval "docker run --label treenode.claim=$TREENODE_CONSUMER x"`:      false,
+		`docker run --label "treenode.claim=${TREENODE_CONSUMER:-none}" x`:   false,
+		`docker run --label "treenode.claim=${TREENODE_CONSUMER:?}" x`:       false,
+
+		"docker compose -p treenode-claim-$TREENODE_JOB_ID up":              true,
+		`docker compose -p "treenode-claim-${TREENODE_CONSUMER:-local}" up`: false,
+		`docker compose -p "treenode-claim-${TREENODE_CONSUMER:?}" up`:      false,
 		"docker compose up":                                                                     true,
 		"docker-compose run --rm" + label + "x":                                                 true, // the services that x depends on lack the label
 		"docker compose -p fixed exec x work":                                                   true,
