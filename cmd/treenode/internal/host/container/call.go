@@ -14,7 +14,7 @@ import (
 
 // This file tells whether a container that treenode does not start itself ends with its job.
 
-// ClaimPlaceholder is the value of TREENODE_CONSUMER while a script is checked, because the claim does not exist yet. A command
+// ClaimPlaceholder ends the value of TREENODE_CONSUMER while a script is checked, because the claim does not exist yet. A command
 // lacks it if the user's own shell has expanded the variable.
 const ClaimPlaceholder = "UUID-OF-THE-CLAIM"
 
@@ -43,9 +43,11 @@ var outsideWarning = []string{
 		`-v "$(command -v treenode)":/usr/local/bin/treenode:ro IMAGE treenode run --gpus 1 -- COMMAND`,
 }
 
-var composeWarning = []string{
-	`warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`,
-}
+// These warnings are for a container that ends with its job, as far as treenode can tell.
+const (
+	composeWarning = `warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`
+	execWarning    = `warning: the work of "docker exec" ends with this job only if its container has the job's label`
+)
 
 // call is what a command line of docker, nvidia-docker or podman does.
 type call struct {
@@ -83,19 +85,28 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 	c.starts = slices.Contains([]string{"run", "exec", "start", "restart", "unpause", "up", "scale", "watch"}, c.verb)
 	if c.isCompose {
 		c.starts = c.starts || strings.HasPrefix(c.verb, unknown)
-		c.isOwn = (&Command{options: globals}).last("-p", "--project-name").value == projectPrefix+ClaimPlaceholder
+		c.isOwn = namesClaim((&Command{options: globals}).last("-p", "--project-name").value, projectPrefix, unknown)
 		c.mayBeOwn, c.mayDetach = c.isOwn, true
 		return c
 	}
 	if c.verb == "run" {
 		line := strings.Join(rest, " ")
 		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
-		c.isOwn = strings.Contains(line, Label+"="+ClaimPlaceholder) || strings.Contains(line, Label+"="+unknown)
+		c.isOwn = slices.ContainsFunc(strings.Fields(line), func(word string) bool {
+			return namesClaim(strings.TrimPrefix(word, "--label="), Label+"=", unknown)
+		})
 		c.asksForAllGPUs = allGPUs.MatchString(line)
 		c.mayBeOwn = c.isOwn || strings.Contains(line, "--label-file") || (mayHaveMoreOptions && scriptNamesLabel)
 		c.mayDetach = (mayHaveMoreOptions && !c.isOwn) || (&Command{options: options}).last("-d", "--detach").isOn()
 	}
 	return c
+}
+
+// namesClaim reports whether a word is a prefix and the UUID of the job's claim. Quoted code has lost the unknown
+// before ClaimPlaceholder, or has an underscore in its place.
+func namesClaim(word, prefix, unknown string) bool {
+	value, found := strings.CutPrefix(word, prefix)
+	return found && strings.TrimLeft(value, unknown+"_") == ClaimPlaceholder
 }
 
 // namesDaemon reports whether docker's global options choose a daemon.
@@ -121,8 +132,10 @@ type Calls struct {
 	// Unstoppable is the refusal for a job with a licence or an id. It is nil if the job could stop all its containers.
 	Unstoppable error
 	// hasOwn is set once a container of the job may run in the background. A later "docker exec" counts as using that container.
-	hasOwn                 bool
-	hasOutside, hasCompose bool
+	hasOwn bool
+	// hasOutside is set if a container needs outsideWarning. caveat is the warning otherwise, or "".
+	hasOutside bool
+	caveat     string
 }
 
 // Add adds the next command line of docker, nvidia-docker or podman, in which unknown stands for the computed parts.
@@ -131,10 +144,15 @@ func (s *Calls) Add(args []string, unknown string, by Caller) {
 	if !c.starts {
 		return
 	}
-	c.mayBeOwn = c.mayBeOwn || (c.verb == "exec" && !c.isCompose && s.hasOwn)
+	switch {
+	case c.verb == "exec" && !c.isCompose && s.hasOwn:
+		c.mayBeOwn, s.caveat = true, cmp.Or(s.caveat, execWarning)
+	case c.isCompose && c.isOwn:
+		s.caveat = composeWarning
+	case (!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode:
+		s.hasOutside = true
+	}
 	s.hasOwn = s.hasOwn || (c.mayBeOwn && c.mayDetach)
-	s.hasCompose = s.hasCompose || (c.isCompose && c.isOwn)
-	s.hasOutside = s.hasOutside || ((!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode)
 	// Podman's containers descend from the job, and so end with it.
 	if remedy := c.remedy(by); remedy != "" && s.Unstoppable == nil && filepath.Base(args[0]) != "podman" {
 		s.Unstoppable = fmt.Errorf(`%s starts work in a container that treenode could not stop, so the job's licence or id could be given out again `+
@@ -165,7 +183,7 @@ func (c call) remedy(by Caller) string {
 // Merge adds the findings for another job of the same sweep.
 func (s *Calls) Merge(other Calls) {
 	s.Unstoppable = cmp.Or(s.Unstoppable, other.Unstoppable)
-	s.hasOutside, s.hasCompose = s.hasOutside || other.hasOutside, s.hasCompose || other.hasCompose
+	s.hasOutside, s.caveat = s.hasOutside || other.hasOutside, cmp.Or(s.caveat, other.caveat)
 }
 
 // Warning returns the lines of a warning if a container is not limited to the job's time and GPUs, or else nil.
@@ -173,8 +191,8 @@ func (s Calls) Warning() []string {
 	switch {
 	case s.hasOutside:
 		return outsideWarning
-	case s.hasCompose:
-		return composeWarning
+	case s.caveat != "":
+		return []string{s.caveat}
 	}
 	return nil
 }

@@ -8,13 +8,14 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/internal/lazyregexp"
 )
 
 // This file finds the values that are certain before a script runs, and decides the conditions that compare only such
 // values. A statement that this job cannot reach is then no reason to refuse it.
 
-// ownGPUs stands for the job's own list of GPUs, which is not empty.
+// ownGPUs stands for the job's own list of GPUs, which is not empty. In a condition, it also stands for the job's ID and its claim's UUID.
 const ownGPUs = "\x01"
 
 // lateVariable matches the parameters that get their values from the running shell, or at the job's start.
@@ -123,7 +124,7 @@ func (s *shell) certainVariable(at place, name string) (value string, isSet bool
 	switch value, isSet = s.env[name]; {
 	case slices.Contains(selectors, name) && s.job.LacksGPUs:
 		return "", true
-	case slices.Contains(selectors, name):
+	case slices.Contains(selectors, name), name == process.ConsumerVariable, name == process.IDVariable:
 		return ownGPUs, true
 	case s.isUnset(name):
 		return "", false

@@ -16,6 +16,9 @@ import (
 // This file recognizes commands that have a daemon do their work. That work is no descendant of the command,
 // so it is not part of the job. Commands that are not recognized with certainty get no warning.
 
+// ownClaim stands for the UUID of the job's claim. It is unknown, but differs from every other unknown value.
+const ownClaim = unknown + container.ClaimPlaceholder
+
 // tmuxDialTimeout limits the look for a tmux server.
 const tmuxDialTimeout = time.Second
 

@@ -66,7 +66,7 @@ func TestDaemonWarning(t *testing.T) {
 		"docker run --gpus all" + label + "x":                      dockerWarning,
 		"docker run " + recipe + "x":                               nil,
 		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`:    nil,
-		"docker run -d " + recipe + "x; docker exec x train":       dockerWarning,
+		"docker run -d " + recipe + "x; docker exec x train":       {`warning: the work of "docker exec" ends with this job only if its container has the job's label`},
 		`docker compose -p "treenode-claim-$TREENODE_CONSUMER" up`: {`warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`},
 		"docker run --gpus all x treenode run -- train":            nil,
 		"unused() { docker run x; }; sudo bash job.sh":             nil,

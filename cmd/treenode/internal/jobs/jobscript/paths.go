@@ -42,7 +42,8 @@ func (s *shell) expand(words ...*syntax.Word) (texts []string) {
 				value = s.env[nameOf(p)]
 			}
 			switch {
-			case p.Exp == nil && p.Repl == nil, p.Exp != nil && p.Exp.Op == syntax.ErrorUnsetOrNull:
+			case value == ownClaim && (p.Slice != nil || p.Length):
+			case p.Exp == nil && p.Repl == nil, value == ownClaim && p.Exp != nil && isListed("- :- = := ? :?", p.Exp.Op.String()):
 				return cmp.Or(value, unknown)
 			case p.Exp != nil && p.Exp.Op == syntax.DefaultUnsetOrNull && p.Exp.Word != nil:
 				return cmp.Or(value, s.expand(p.Exp.Word)[0])
