@@ -21,6 +21,9 @@ const ClaimPlaceholder = "UUID-OF-THE-CLAIM"
 // labelOption is how a script gives a container the job's label.
 const labelOption = `--label "` + Label + `=$TREENODE_CONSUMER"`
 
+// joinedLabel matches the option before a label in the same word.
+var joinedLabel = lazyregexp.New(`^(--label=|-l=?)`)
+
 // allGPUs matches the options that give a container all GPUs.
 var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
 
@@ -93,7 +96,7 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 		line := strings.Join(rest, " ")
 		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
 		c.isOwn = slices.ContainsFunc(strings.Fields(line), func(word string) bool {
-			return namesClaim(strings.TrimPrefix(word, "--label="), Label+"=", unknown)
+			return namesClaim(joinedLabel.ReplaceAllString(word, ""), Label+"=", unknown)
 		})
 		c.asksForAllGPUs = allGPUs.MatchString(line)
 		c.mayBeOwn = c.isOwn || strings.Contains(line, "--label-file") || (mayHaveMoreOptions && scriptNamesLabel)
@@ -105,8 +108,8 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 // namesClaim reports whether a word is a prefix and the UUID of the job's claim. Quoted code has lost the unknown
 // before ClaimPlaceholder, or has an underscore in its place.
 func namesClaim(word, prefix, unknown string) bool {
-	value, found := strings.CutPrefix(word, prefix)
-	return found && strings.TrimLeft(value, unknown+"_") == ClaimPlaceholder
+	before, found := strings.CutSuffix(word, ClaimPlaceholder)
+	return found && slices.Contains([]string{prefix + unknown, prefix, prefix + "_"}, before)
 }
 
 // namesDaemon reports whether docker's global options choose a daemon.

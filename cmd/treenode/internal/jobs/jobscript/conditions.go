@@ -124,7 +124,7 @@ func (s *shell) certainVariable(at place, name string) (value string, isSet bool
 	switch value, isSet = s.env[name]; {
 	case slices.Contains(selectors, name) && s.job.LacksGPUs:
 		return "", true
-	case slices.Contains(selectors, name), name == process.ConsumerVariable, name == process.IDVariable:
+	case slices.Contains(selectors, name), at.isDeciding && (name == process.ConsumerVariable || name == process.IDVariable):
 		return ownGPUs, true
 	case s.isUnset(name):
 		return "", false
@@ -139,6 +139,7 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 	if at.inLoop || len(condition) != 1 {
 		return undecided
 	}
+	at.isDeciding = true
 	switch cmd := condition[0].Cmd.(type) {
 	case *syntax.BinaryCmd:
 		switch cmd.Op {

@@ -38,11 +38,12 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 		},
 		"warning: changes": {
 			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
-			`if [ "$CVD" = 7 ]; then export CVD=0; fi`, "[ -v CVD ] || export CVD=0", `[ -n "$TREENODE_JOB_ID" ] || export CVD=0`,
+			`if [ "$CVD" = 7 ]; then export CVD=0; fi`, "[ -v CVD ] || export CVD=0",
 			`while [ $# -gt 0 ]; do case $1 in --debug) export CVD=0;; esac; shift; done`,
 			`if [ "$(hostname)" = laptop ]; then export CVD=0; fi`, "case $HOSTNAME in laptop*) CVD=0 a;; esac",
 		},
 		"": {
+			`[ -n "$TREENODE_JOB_ID" ] || export CVD=0`,
 			"# export CVD=0", "CVD= train", "CVD=-1 train", "export CVD=$GPU", "g=-1; CVD=$g train", "bash on.sh -1", "echo CVD=0", "unused() { CVD=0 a; }", "exit; CVD=0 a",
 			"export CVD=${CVD:-0}", `if [ -z "$CVD" ]; then export CVD=0; fi`, `[[ -n ${CVD+x} ]] || CVD=0`, "own=$CVD; CVD=$own train", "bash on.sh $CVD",
 			`IFS=, read -ra gpus <<<"$CVD"; for i in 0 1; do CVD=${gpus[i]} train & done; wait`, "for g in ${CVD//,/ }; do CVD=$g train; done",

@@ -79,6 +79,10 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		`if [ -n "$TREENODE_CONSUMER" ]; then docker run` + label + "x; else docker run x; fi":  false,
 		`[ -n "$TREENODE_CONSUMER" ] || TREENODE_CONSUMER=dev; docker compose` + project + "up": false,
 		`if [ -z "${TREENODE_JOB_ID:-}" ]; then docker run -it x bash; fi`:                      false,
+		"docker compose -p treenode-claim-${TREENODE_JOB_ID}_$TREENODE_CONSUMER up":             true,
+		"p=treenode-claim-$TREENODE_CONSUMER; docker compose -p ${p:0:23} up":                   true,
+		"p=treenode-claim-$TREENODE_CONSUMER; docker compose -p ${p:?} up":                      false,
+		"docker run -l=treenode.claim=$TREENODE_CONSUMER x":                                     false,
 		"docker compose up":                                                                     true,
 		"docker-compose run --rm" + label + "x":                                                 true, // the services that x depends on lack the label
 		"docker compose -p fixed exec x work":                                                   true,
