@@ -95,7 +95,11 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 	if c.verb == "run" {
 		line := strings.Join(rest, " ")
 		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
-		c.isOwn = slices.ContainsFunc(strings.Fields(line), func(word string) bool {
+		beforeImage := line // a label after the image is an argument of the container's program
+		if !mayHaveMoreOptions {
+			beforeImage = strings.Join(rest[:len(rest)-len(operands)], " ")
+		}
+		c.isOwn = slices.ContainsFunc(strings.Fields(beforeImage), func(word string) bool {
 			return namesClaim(joinedLabel.ReplaceAllString(word, ""), Label+"=", unknown)
 		})
 		c.asksForAllGPUs = allGPUs.MatchString(line)

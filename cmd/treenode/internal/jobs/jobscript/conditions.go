@@ -313,7 +313,8 @@ func (s *shell) cases(at place, clause *syntax.CaseClause) {
 	subject := at
 	subject.acceptsEmpty = true
 	s.word(subject, clause.Word, asText)
-	value, isOpen := s.certain(at, clause.Word), holds // isOpen holds while no earlier branch is taken
+	subject.isDeciding = true
+	value, isOpen := s.certain(subject, clause.Word), holds // isOpen holds while no earlier branch is taken
 	for _, item := range clause.Items {
 		v, tested := fails, []syntax.Node{clause.Word}
 		for _, pattern := range item.Patterns {

@@ -17,7 +17,7 @@
 //   - Python's imports, here-documents with code, Makefiles, the files of Compose, and the scripts inside a container are not read.
 //   - Once a script has read the job's own GPUs, any computed selection counts as made from them, unless a shell has counted it.
 //   - A job of --anywhere counts as having GPUs, so a statement that runs only without them is not checked.
-//   - TREENODE_JOB_ID and TREENODE_CONSUMER count as set in a condition, even after sudo or "env -i" has removed them.
+//   - TREENODE_JOB_ID and TREENODE_CONSUMER count as set in a condition, even after sudo or "env -i". Their copies do not.
 //   - A job that has got an array's index passes it on to a sweep that it submits, where the variable then counts as set.
 //
 // A "#!" line may follow blanks or empty lines. The kernel would ignore such a line, so submit adds the interpreter to

@@ -171,7 +171,7 @@ func (c *checker) containerGPUs(at place, r container.GPURequest) {
 		remedy = `--env ` + amdVariable + ` --label "treenode.claim=$TREENODE_CONSUMER"`
 	}
 	reason := fmt.Sprintf("%s starts a container with %s, so it may use the GPU of another job. Make \"docker run\" itself the command of a job with --gpus, "+
-		"or write in a script: %s", at, strings.NewReplacer(ownClaim, "…", counted, "…", unknown, "…").Replace(r.Option), remedy)
+		"or write in a script: %s", at, strings.NewReplacer(ownClaim, "…", container.ClaimPlaceholder, "…", counted, "…", unknown, "…").Replace(r.Option), remedy)
 	c.addSelection(Selection{Reason: reason, IsAMD: r.IsAMD, IsOutside: true})
 }
 

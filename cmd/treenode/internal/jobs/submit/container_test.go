@@ -83,6 +83,10 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"p=treenode-claim-$TREENODE_CONSUMER; docker compose -p ${p:0:23} up":                   true,
 		"p=treenode-claim-$TREENODE_CONSUMER; docker compose -p ${p:?} up":                      false,
 		"docker run -l=treenode.claim=$TREENODE_CONSUMER x":                                     false,
+		"docker run x" + label:                          true,
+		"docker run $(options)" + label + "x":           false,
+		"o=(--rm" + label + `); docker run "${o[@]}" x`: false,
+		`case $TREENODE_CONSUMER in "") docker run x;; *) docker run` + label + "x;; esac": false,
 		"docker compose up":                                                                     true,
 		"docker-compose run --rm" + label + "x":                                                 true, // the services that x depends on lack the label
 		"docker compose -p fixed exec x work":                                                   true,
