@@ -95,7 +95,8 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 	if c.verb == "run" {
 		line := strings.Join(rest, " ")
 		mayHaveMoreOptions := len(operands) > 0 && strings.HasPrefix(operands[0], unknown) // that word may also be the image
-		beforeImage := line                                                                // a label after the image is an argument of the container's program
+		// A label after the image is an argument of the container's program.
+		beforeImage := line
 		if !mayHaveMoreOptions {
 			beforeImage = strings.Join(rest[:len(rest)-len(operands)], " ")
 		}
