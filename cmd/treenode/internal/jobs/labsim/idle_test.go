@@ -28,7 +28,7 @@ const (
 	// idleSeeds is set in the seeds of these histories.
 	idleSeeds            = 1 << 42
 	defaultIdleHistories = 4
-	idleHistoryTimeout   = "5m"
+	idleHistoryTimeout   = 5 * time.Minute
 
 	idleLimit, idleNotice = 15 * time.Minute, 15 * time.Minute
 	idleLease, idleGrace  = 30 * time.Second, 40 * time.Second

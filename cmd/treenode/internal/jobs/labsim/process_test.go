@@ -11,12 +11,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -29,8 +32,8 @@ import (
 const (
 	// historyVariable makes the test program play one history. Its value is a spec, as JSON.
 	historyVariable = "LABSIM_HISTORY"
-	// historyTimeout ends a history that hangs. Most take less than a second.
-	historyTimeout = "60s"
+	// historyTimeout is the processor time after which a history counts as hanging. Most take less than a second.
+	historyTimeout = time.Minute
 
 	// repeats is how often a history that has failed is played again, to learn its rate.
 	repeats = 10
@@ -54,6 +57,11 @@ func (o spec) outcomeFile() string { return filepath.Join(o.Dir, "outcome.json")
 func playSpec(t *testing.T, text string) {
 	var o spec
 	must(json.Unmarshal([]byte(text), &o))
+	timeout := historyTimeout
+	if o.Seed&(idleSeeds|pipelineSeeds) != 0 {
+		timeout = idleHistoryTimeout
+	}
+	go panicOnHang(timeout)
 	cryptotest.SetGlobalRandom(t, o.Seed)
 	uuid.SetRand(cryptorand.Reader)
 	rand.Seed(int64(o.Seed)) //nolint:staticcheck,gosec // Raft draws its timeouts from the global source
@@ -67,6 +75,23 @@ func playSpec(t *testing.T, text string) {
 	})
 }
 
+// panicOnHang ends this process with the stacks of all goroutines if it has used the given processor time, or has used almost
+// none for that long. A limit on the elapsed time would also end a history that only waits for a processor, as it does while other
+// tests run many processes.
+func panicOnHang(timeout time.Duration) {
+	var before time.Duration
+	for range time.Tick(timeout) {
+		var usage syscall.Rusage
+		must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+		used := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+		if used >= timeout || used-before < timeout/1000 {
+			debug.SetTraceback("all")
+			panic(fmt.Sprintf("the history hangs: it has used a processor for %v, and for %v in the last %v", used, used-before, timeout))
+		}
+		before = used
+	}
+}
+
 // playInProcess plays one history.
 func playInProcess(o spec) (result outcome) {
 	var err error
@@ -77,11 +102,7 @@ func playInProcess(o spec) (result outcome) {
 	defer os.RemoveAll(o.Dir)
 	text, err := json.Marshal(o)
 	must(err)
-	timeout := historyTimeout
-	if o.Seed&(idleSeeds|pipelineSeeds) != 0 {
-		timeout = idleHistoryTimeout
-	}
-	c := exec.Command(os.Args[0], "-test.run=^TestLab$", "-test.timeout="+timeout, fmt.Sprint("-simulation.logs=", *nodeLogs))
+	c := exec.Command(os.Args[0], "-test.run=^TestLab$", fmt.Sprint("-simulation.logs=", *nodeLogs))
 	// With one processor, the order of goroutines varies least.
 	c.Env = append(os.Environ(), historyVariable+"="+string(text), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=randseednop=0")
 	output, runErr := c.CombinedOutput()
@@ -149,6 +170,8 @@ func attemptsFor(rate float64) int {
 
 // study prints how often a history fails, and the fewest of its events that were found to fail in the same way.
 func study(t *testing.T, seed uint64, first outcome) {
+	// The test's own messages are lost if the study outlasts the test's timeout.
+	fmt.Fprintf(os.Stderr, "studying seed %d: %s is broken: %s\n", seed, first.Violation.Promise, first.Violation.Text)
 	failed := len(failures(spec{Seed: seed}, repeats, first, false))
 	t.Logf("seed %d fails in the same way in %d of %d further runs", seed, failed, repeats)
 	shortest, attempts := first, attemptsFor(float64(failed+1)/(repeats+1))
