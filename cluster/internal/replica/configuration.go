@@ -98,18 +98,19 @@ func (r *Replica) HasMember(nodeID string) bool {
 	return err == nil && slices.ContainsFunc(servers, func(s raft.Server) bool { return peer.NodeOf(string(s.ID)) == nodeID })
 }
 
-// MemberAt returns the node ID of the member at addr, or "" if there is none.
-func (r *Replica) MemberAt(addr string) string {
+// MemberAt returns the node ID of the member at addr, or "" if there is none. A member that was found
+// there takes precedence over one that is only configured there, as happens when members swap addresses.
+func (r *Replica) MemberAt(addr string) (nodeID string) {
 	if !signal.Closed(r.opened) {
 		return ""
 	}
-	servers, _ := r.Servers() // nil on error
+	servers, _ := r.Configured() // nil on error
 	for _, s := range servers {
-		if string(s.Address) == addr {
-			return peer.NodeOf(string(s.ID))
+		if actual := r.AddressOf(s); string(actual) == addr && (nodeID == "" || actual != s.Address) {
+			nodeID = peer.NodeOf(string(s.ID))
 		}
 	}
-	return ""
+	return nodeID
 }
 
 // LookUp finds a member by Raft ID or node ID, and counts the voters.

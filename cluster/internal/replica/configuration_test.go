@@ -86,6 +86,21 @@ func TestMovedMemberIsReached(t *testing.T) {
 	})
 }
 
+// Until a swap of addresses is complete, a member may run at the configured address of another.
+func TestFoundMemberTakesOverAddress(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		for _, name := range []string{"b", "c", "d"} {
+			must(t, leader.AddNonvoter(name+"@1", name))
+		}
+		for _, addr := range []string{"b", "d"} {
+			leader.RecordAddress(raft.Server{ID: "c@1", Address: "c"}, addr)
+			if got := leader.MemberAt(addr); got != "c" {
+				t.Errorf("MemberAt(%s) = %q, want c", addr, got)
+			}
+		}
+	})
+}
+
 func TestConfigurationIndexSurvivesCompaction(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
 		leader.addNonvoter("b")
