@@ -13,6 +13,7 @@ func TestWaitThatCannotBeMetIsRefused(t *testing.T) {
 	for name, test := range map[string]struct {
 		amount, count int64
 		project       string
+		limit         int64 // of the project "full", which holds 2; 0 stands for 2
 		cordoned      bool
 		wantCode      client.Code // empty if the claim waits
 	}{
@@ -20,6 +21,8 @@ func TestWaitThatCannotBeMetIsRefused(t *testing.T) {
 		"more than one machine has":  {amount: 5, wantCode: client.CodeNothingFits},
 		"too many consumers":         {amount: 3, count: 3, wantCode: client.CodeNothingFits},
 		"more than the limit":        {amount: 2, project: "small", wantCode: client.CodeLimitExceeded},
+		"too much, beyond the limit": {amount: 5, project: "full", limit: 5, wantCode: client.CodeNothingFits},
+		"too many, beyond the limit": {amount: 3, count: 3, project: "full", limit: 9, wantCode: client.CodeNothingFits},
 		"what another claim has":     {amount: 4},
 		"what a cordoned host has":   {amount: 1, cordoned: true},
 		"what the project has taken": {amount: 1, project: "full"},
@@ -47,7 +50,7 @@ func TestWaitThatCannotBeMetIsRefused(t *testing.T) {
 					}
 				}
 				must(c.SetLimit(t.Context(), "small", "VCPU", 1))
-				must(c.SetLimit(t.Context(), "full", "VCPU", 2))
+				must(c.SetLimit(t.Context(), "full", "VCPU", max(test.limit, 2)))
 
 				result, err := c.ClaimFound(t.Context(), client.FindClaim{Question: cpus(test.amount), Count: test.count, Project: test.project, WaitSeconds: 60})
 				if waits := result.Waiting != nil; waits != (test.wantCode == "") || client.CodeOf(err) != test.wantCode {

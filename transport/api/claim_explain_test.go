@@ -81,3 +81,17 @@ func TestOutdatedRejectionDoesNotEndWait(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// The queue lets a claim wait for its limit, so that is not why it has rejected this one.
+func TestRejectionForLackOfRoomKeepsItsReason(t *testing.T) {
+	l := newStoredLab(t)
+	l.apply(tree.SetUserLimit{User: "ann", Class: "VCPU", Amount: 1})
+	l.reconfigure(rejectingQueueNode{l.node, &tree.Error{Code: tree.CodeCapacityExceeded}}, Config{})
+	const tooLarge = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
+	got := l.want(409, "ann", "POST /v1/claims", tooLarge)
+	for _, want := range []string{"nothing_fits", `"explanation"`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -233,9 +233,6 @@ func (s *submission) checkTicket(ticket string) {
 	}
 }
 
-// This check is in knownFailures.
-const limitBlamedForLackOfRoom = "%s fits on none of its machines, and is rejected because of a limit: %v"
-
 // outlast judges a rejection after which the job continues to wait. It tells the checks that the job has left the queue.
 func (s *submission) outlast(p *program, err error) {
 	j := s.job
@@ -244,11 +241,7 @@ func (s *submission) outlast(p *program, err error) {
 		return
 	}
 	if client.CodeOf(err) == wire.CodeLimitExceeded && s.hasRecord() && j.wait < 0 && !j.user.unsettled() {
-		check := "%s has left the queue because of a limit: %v"
-		if e := j.lab.journal.latest(); !(queueState{e.facts, j.lab, e.logTime}).fits(&j.request, inventory.works, noClaim) {
-			check = limitBlamedForLackOfRoom
-		}
-		j.lab.fail(served, check, j, err)
+		j.lab.fail(served, "%s has left the queue because of a limit: %v", j, err)
 	}
 	j.checkRejection(err)
 	s.rejected = time.Now()
