@@ -43,8 +43,20 @@ func (o option) args() []string {
 	return []string{o.name + "=" + o.value}
 }
 
+type optionList []option
+
+// last returns the last option that has one of the names, or the zero value.
+func (l optionList) last(names ...string) option {
+	for _, o := range slices.Backward(l) {
+		if slices.Contains(names, o.name) {
+			return o
+		}
+	}
+	return option{}
+}
+
 // parseOptions returns the options at the beginning of args, and the arguments after them.
-func parseOptions(args []string) (options []option, rest []string) {
+func parseOptions(args []string) (options optionList, rest []string) {
 	rest = slices.Clone(args)
 	for len(rest) > 0 && len(rest[0]) > 1 && rest[0][0] == '-' {
 		arg := rest[0]
@@ -79,7 +91,7 @@ type Command struct {
 	// docker is the program with its global options.
 	docker []string
 	// options are those of "run". UseJobGPUs removes the ones that select GPUs.
-	options []option
+	options optionList
 	// operands are the image and its arguments.
 	operands []string
 	// usesJobGPUs is set by UseJobGPUs.
@@ -166,7 +178,7 @@ func (c *Command) add(o option) error {
 // CheckBackground returns an error if docker would reject the command when a job in the background starts, which may be
 // days later. hasParts is set if the job may run the command again.
 func (c *Command) CheckBackground(hasParts bool) error {
-	if c.last("-i", "--interactive").isOn() && c.last("-t", "--tty").isOn() {
+	if c.options.last("-i", "--interactive").isOn() && c.options.last("-t", "--tty").isOn() {
 		return errors.New("docker run -it: a job in the background has no terminal. Leave -it out, or use \"treenode submit --attach\"")
 	}
 	if name, stays := c.Name(); hasParts && name != "" && stays {
@@ -177,17 +189,7 @@ func (c *Command) CheckBackground(hasParts bool) error {
 
 // Name returns the container's name or "", and whether the name stays in use after the container has ended.
 func (c *Command) Name() (name string, stays bool) {
-	return c.last("--name").value, !c.last("--rm").isOn() && !c.last("--replace").isOn()
-}
-
-// last returns the last option that has one of the names, or the zero value.
-func (c *Command) last(names ...string) option {
-	for _, o := range slices.Backward(c.options) {
-		if slices.Contains(names, o.name) {
-			return o
-		}
-	}
-	return option{}
+	return c.options.last("--name").value, !c.options.last("--rm").isOn() && !c.options.last("--replace").isOn()
 }
 
 // addGPURequest reads the value of --gpus, which is a line of CSV. The job's GPUs replace "all" or a count.
@@ -223,7 +225,7 @@ func isOneGPU(device string) bool {
 
 // Args returns the container's command, as far as the command line has it.
 func (c *Command) Args() []string {
-	if entrypoint := c.last("--entrypoint").value; entrypoint != "" {
+	if entrypoint := c.options.last("--entrypoint").value; entrypoint != "" {
 		return slices.Concat([]string{entrypoint}, c.operands[1:])
 	}
 	return c.operands[1:]

@@ -25,38 +25,36 @@ type Job struct {
 	HoldsLicence bool
 }
 
-// Run calls run, which must behave like process.Supervisor.Run. It returns once the job's containers have ended too.
-func (j Job) Run(c process.Command, control process.Control, run func(process.Command, process.Control) (process.Result, error)) (process.Result, error) {
+// RunFunc behaves like process.Supervisor.Run.
+type RunFunc func(process.Command, process.Control) (process.Result, error)
+
+// Run calls run, and returns once the job's containers have ended too.
+func (j Job) Run(c process.Command, control process.Control, run RunFunc) (process.Result, error) {
 	command, err := Parse(c.Args)
 	if command != nil && hasGPUs(c.Env) {
 		err = command.UseJobGPUs()
 	}
 	if err != nil {
-		return process.Result{}, &process.StartError{Code: process.CodeFailed, Name: c.Args[0], Err: err}
+		return process.Result{}, startError(c, err)
 	}
 	var kill deadline
 	done := make(chan struct{})
 	defer close(done)
 	control.Stops = observe(control.Stops, &kill, done)
 	if command == nil {
-		result, err := run(c, control)
-		if process.Getenv(c.Env, process.PartVariable) != "" { // a script may run a container; only jobs with --requeue query systemd
-			j.noteShutdown(&result)
-		}
-		if err == nil && (j.HoldsLicence || result.Code != 0 || result.Terminated || result.LeftAfter > 0) {
-			kill.shorten(c.Grace)
-			j.stopAfterScript(c.Env, &kill)
-		}
-		return result, err
+		return j.runScript(c, control, run, &kill)
 	}
 
 	containers, found := j.groupOf(command.docker, c.Env)
 	if !found {
 		return run(c, control) // run reports that docker is missing, as for any other program
 	}
+	if err := containers.ping(); err != nil {
+		return process.Result{}, startError(c, err)
+	}
 	dismiss, err := containers.watch(control)
 	if err != nil {
-		return process.Result{}, &process.StartError{Code: process.CodeFailed, Name: c.Args[0], Err: err}
+		return process.Result{}, startError(c, err)
 	}
 	defer dismiss()
 	// Podman 4 ignores --gpus, and Podman 5 cannot read a selection of devices there.
@@ -70,6 +68,51 @@ func (j Job) Run(c process.Command, control process.Control, run func(process.Co
 		containers.stop(&kill)
 	}
 	return result, err
+}
+
+// runScript runs any command other than "docker run". It stops the containers to which that has given the job's label or project,
+// and removes the project's networks. Most jobs have no container, so an outage of Docker delays only a job with a licence, and only
+// if Docker responded at its start.
+func (j Job) runScript(c process.Command, control process.Control, run RunFunc, kill *deadline) (process.Result, error) {
+	var containers *group
+	if j.HoldsLicence {
+		containers = j.scriptGroup(c.Env, "docker")
+	}
+	isWatched := containers != nil && containers.ping() == nil
+	if isWatched {
+		dismiss, err := containers.watch(control)
+		if err != nil {
+			return process.Result{}, startError(c, err)
+		}
+		defer dismiss()
+	}
+	result, err := run(c, control)
+	if process.Getenv(c.Env, process.PartVariable) != "" { // a script may run a container; only jobs with --requeue query systemd
+		j.noteShutdown(&result)
+	}
+	if err != nil {
+		return result, err
+	}
+	if failed := result.Code != 0 || result.Terminated || result.LeftAfter > 0; failed && !j.HoldsLicence {
+		if host := localDaemon(c.Env); host != "" {
+			containers = j.scriptGroup(c.Env, "docker", "--host", host)
+		}
+	}
+	if containers == nil {
+		return result, nil
+	}
+	kill.shorten(c.Grace)
+	if left, err := containers.unfinished(); len(left) > 0 || (err != nil && isWatched) {
+		containers.stop(kill)
+	} else if err != nil {
+		return result, nil //nolint:nilerr // the user may have no access to Docker
+	}
+	containers.removeNetworks(projectLabelOf(c.Env))
+	return result, nil
+}
+
+func startError(c process.Command, err error) error {
+	return &process.StartError{Code: process.CodeFailed, Name: c.Args[0], Err: err}
 }
 
 // noteShutdown marks a command as terminated if it has exited during a shutdown. Docker's daemon may stop a container
@@ -87,30 +130,14 @@ func (j Job) groupOf(args, env []string) (*group, bool) {
 	return &group{docker: d, labels: []string{labelOf(env)}, report: j.Report}, found
 }
 
-// stopAfterScript stops the containers to which a script has given the job's label or project, and removes that project's networks.
-// Most jobs have none, so a job without a licence asks only a local daemon that the user may use, and a first call that fails is
-// not repeated.
-func (j Job) stopAfterScript(env []string, kill *deadline) {
-	args := []string{"docker"}
-	if !j.HoldsLicence {
-		host := localDaemon(env)
-		if host == "" {
-			return
-		}
-		args = append(args, "--host", host)
-	}
+// scriptGroup returns the containers with the job's label or in its project of Compose, or nil if docker is missing.
+func (j Job) scriptGroup(env []string, args ...string) *group {
 	containers, found := j.groupOf(args, env)
 	if !found {
-		return
+		return nil
 	}
-	project := projectLabel + "=" + projectPrefix + process.Getenv(env, process.ConsumerVariable)
-	containers.labels = append(containers.labels, project)
-	if left, err := containers.unfinished(); len(left) > 0 {
-		containers.stop(kill)
-	} else if err != nil {
-		return
-	}
-	containers.removeNetworks(project)
+	containers.labels = append(containers.labels, projectLabelOf(env))
+	return containers
 }
 
 // localDaemon returns the address of the job's daemon if that is local and the user may use it, and otherwise "".

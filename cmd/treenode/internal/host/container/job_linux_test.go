@@ -41,7 +41,7 @@ func TestContainerThatEndsDuringAShutdownIsTerminated(t *testing.T) {
 func TestOnlyAJobWithALicenceAsksARemoteDaemon(t *testing.T) {
 	for holdsLicence, want := range map[bool]string{
 		false: "",
-		true:  "ps label=treenode.claim=c\nps label=com.docker.compose.project=treenode-claim-c\nnetwork --filter\n",
+		true:  "ps label=treenode.claim=c\nps label=treenode.claim=c\nps label=com.docker.compose.project=treenode-claim-c\nnetwork --filter\n",
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\necho $1 $4 >>$0.calls\n"), 0o700); err != nil {

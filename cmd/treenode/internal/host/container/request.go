@@ -35,14 +35,14 @@ func GPURequestOf(args []string, unknown string) (r GPURequest) {
 	}
 	options, operands := parseOptions(rest[1:])
 	for len(operands) > 1 && operands[0] == unknown && strings.HasPrefix(operands[1], "-") {
-		var more []option
+		var more optionList
 		more, operands = parseOptions(operands[1:])
 		// The word is either further options or the image. A number after --gpus may therefore be for the container's program.
 		options = append(options, slices.DeleteFunc(more, func(o option) bool {
 			return o.name == "--gpus" && o.value != "all" && !strings.Contains(o.value, "device=")
 		})...)
 	}
-	run, variables := &Command{options: options}, map[string]string{}
+	variables := map[string]string{}
 	for _, o := range options {
 		switch isDevice := o.name == "--device"; {
 		case o.name == "-e" || o.name == "--env":
@@ -52,14 +52,14 @@ func GPURequestOf(args []string, unknown string) (r GPURequest) {
 				r = GPURequest{Option: o.name + " " + o.value, IsAMD: true}
 			}
 		case isDevice && (strings.HasPrefix(o.value, "/dev/dri") || strings.HasPrefix(o.value, amdCDIPrefix)),
-			isDevice && strings.HasPrefix(o.value, "/dev/kfd") && run.last("--privileged").isOn():
+			isDevice && strings.HasPrefix(o.value, "/dev/kfd") && options.last("--privileged").isOn():
 			r.IsAMD = true
 			r.Option = o.name + " " + o.value
 		case o.name == "--gpus", isDevice && isOneGPU(o.value):
 			r = GPURequest{Option: o.name + " " + o.value}
 		}
 	}
-	runtime := run.last("--runtime").value
+	runtime := options.last("--runtime").value
 	r.IsAMD = r.IsAMD || (r.Option != "" && runtime == "amd")
 	usesNVIDIA := runtime == "nvidia" || (runtime == "" && filepath.Base(args[0]) == "nvidia-docker")
 	if chosen, isSet := variables[nvidiaVisible]; usesNVIDIA && r.Option == "" {

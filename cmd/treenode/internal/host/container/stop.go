@@ -60,6 +60,17 @@ func (g *group) call(args ...string) (string, error) {
 	return string(out.text), err
 }
 
+// list returns the ID and the state of each container with a label, one to a line.
+func (g *group) list(label string) (string, error) {
+	return g.call("ps", "--all", "--filter", "label="+label, "--format", "{{.ID}} {{.State}}")
+}
+
+// ping returns an error unless the daemon responds, and lets the user list containers.
+func (g *group) ping() error {
+	_, err := g.list(g.labels[0])
+	return err
+}
+
 // isPodman reports whether the docker command is Podman. Podman prints the name by which it was called, in lower case, where
 // Docker prints "Docker".
 func (g *group) isPodman() bool {
@@ -78,7 +89,7 @@ const staleState = "container state improper: stopped"
 func (g *group) unfinished() (map[string]string, error) {
 	states := map[string]string{}
 	for _, label := range g.labels { // one call would list only the containers that have all labels
-		out, err := g.call("ps", "--all", "--filter", "label="+label, "--format", "{{.ID}} {{.State}}")
+		out, err := g.list(label)
 		if err != nil {
 			return states, err
 		}

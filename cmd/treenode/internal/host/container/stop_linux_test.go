@@ -19,10 +19,11 @@ import (
 
 // dockerScript keeps the state of each container of the claim c in a file, and logs the calls that change containers.
 // The container "slow" ignores SIGTERM, and the first signal for "unlucky" fails. All signals for "immortal" fail.
-// With "flaky", the first search for another label fails.
+// A file named "down" makes the next call fail. With "flaky", the first search for another label fails.
 const dockerScript = `#!/bin/sh
 cd "${0%/*}"
 [ "$1" != --host ] || shift 2
+[ ! -e down ] || { mv down was-down; exit 1; }
 case $* in
 "ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
 "ps "*) [ ! -e flaky.state ] || [ -e flaked ] || { echo >flaked; exit 1; }; exit ;;
@@ -109,8 +110,36 @@ func TestJobKeepsItsGPUsWhileDockerIsDown(t *testing.T) {
 		if got := time.Since(began); got != maxOutage {
 			t.Errorf("got the end after %v, want %v", got, maxOutage)
 		}
-		if _, err := containers.watch(process.Control{}); err == nil {
+		if err := containers.ping(); err == nil {
 			t.Error("got no error before the start of a container, want one")
+		}
+	})
+}
+
+func TestScriptWithALicenceOutlastsAnOutageOfDocker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := fakeDocker(t, map[string]string{"a": "running"})
+		run := func(process.Command, process.Control) (process.Result, error) {
+			return process.Result{}, os.WriteFile(dir+"/down", nil, 0o600)
+		}
+		job := Job{Report: func(string) {}, HoldsLicence: true}
+		_, err := job.Run(process.Command{Args: []string{"sh"}, Env: []string{"PATH=" + dir + ":/bin", "TREENODE_CONSUMER=c"}, Grace: time.Minute}, process.Control{}, run)
+		noError(t, err)
+		if got, _ := os.ReadFile(dir + "/log"); string(got) != "SIGTERM a\n" {
+			t.Errorf("got the calls %q, want SIGTERM to the container a", got)
+		}
+	})
+}
+
+func TestScriptWithALicenceDoesNotWaitForADockerThatNeverResponded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, began := t.TempDir(), time.Now()
+		noError(t, os.Symlink("/bin/false", dir+"/docker"))
+		run := func(process.Command, process.Control) (process.Result, error) { return process.Result{}, nil }
+		job := Job{Report: func(text string) { t.Errorf("got the message %q, want none", text) }, HoldsLicence: true}
+		_, err := job.Run(process.Command{Args: []string{"sh"}, Env: []string{"PATH=" + dir}}, process.Control{}, run)
+		if took := time.Since(began); err != nil || took != 0 {
+			t.Errorf("got the error %v after %v, want none at once", err, took)
 		}
 	})
 }

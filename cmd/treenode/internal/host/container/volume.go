@@ -41,7 +41,7 @@ func (c *Command) volumes() (volumes []volume) {
 // HostPath returns the path on this machine of a file in the container, or "" if the file is not known to be in a volume.
 func (c *Command) HostPath(path string) (found string) {
 	if !filepath.IsAbs(path) {
-		path = filepath.Join(c.last("-w", "--workdir").value, path)
+		path = filepath.Join(c.options.last("-w", "--workdir").value, path)
 	}
 	for _, v := range c.volumes() {
 		if name, err := filepath.Rel(v.target, path); err == nil && filepath.IsLocal(name) {

@@ -25,11 +25,8 @@ type watchOrder struct {
 	Grace  time.Duration
 }
 
-// watch checks that the daemon responds, and starts the watchdog. It returns the function that ends the watchdog.
+// watch starts the watchdog. It returns the function that ends the watchdog.
 func (g *group) watch(control process.Control) (dismiss func(), _ error) {
-	if _, err := g.unfinished(); err != nil {
-		return nil, err
-	}
 	cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{process.WatchdogName}, Env: g.docker.env, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 	for _, lock := range control.Locks {
 		fd, err := unix.FcntlInt(uintptr(lock), unix.F_DUPFD_CLOEXEC, 0)

@@ -15,8 +15,8 @@ import (
 // This file finds the values that are certain before a script runs, and decides the conditions that compare only such
 // values. A statement that this job cannot reach is then no reason to refuse it.
 
-// ownGPUs stands for the job's own list of GPUs, which is not empty. In a condition, it also stands for the job's ID and its claim's UUID.
-const ownGPUs = "\x01"
+// jobValue stands for a value that the job gets at its start, and that is not empty: its GPUs and, in a condition, its ID or its claim's UUID.
+const jobValue = "\x01"
 
 // lateVariable matches the parameters that get their values from the running shell, or at the job's start.
 var lateVariable = lazyregexp.New(`^(\W|0|_|(BASH|ZSH_|TREENODE_|SSH_|XDG_|OPT).*|(OLD)?PWD|E?UID|PPID|S?RANDOM|SECONDS|LINENO|HOST(NAME|TYPE)?|(OS|MACH)TYPE|REPLY|SHLVL|IFS|PS\d|PIPESTATUS|FUNCNAME|EPOCH.*|DISPLAY)$`)
@@ -124,8 +124,8 @@ func (s *shell) certainVariable(at place, name string) (value string, isSet bool
 	switch value, isSet = s.env[name]; {
 	case slices.Contains(selectors, name) && s.job.LacksGPUs:
 		return "", true
-	case slices.Contains(selectors, name), at.isDeciding && (name == process.ConsumerVariable || name == process.IDVariable):
-		return ownGPUs, true
+	case slices.Contains(selectors, name), at.inCondition && (name == process.ConsumerVariable || name == process.IDVariable):
+		return jobValue, true
 	case s.isUnset(name):
 		return "", false
 	case name == "" || isGPUVariable(name) || lateVariable.MatchString(name) || (!isSet && s.hasUnknownCode):
@@ -139,7 +139,7 @@ func (s *shell) decide(at place, condition ...*syntax.Stmt) (v verdict) {
 	if at.inLoop || len(condition) != 1 {
 		return undecided
 	}
-	at.isDeciding = true
+	at.inCondition = true
 	switch cmd := condition[0].Cmd.(type) {
 	case *syntax.BinaryCmd:
 		switch cmd.Op {
@@ -282,8 +282,8 @@ func compareNumbers(left, operator, right string) verdict {
 // matches decides whether a value matches a pattern without wildcards.
 func matches(value, pattern string) verdict {
 	both := value + pattern
-	comparesGPUs := strings.Contains(both, ownGPUs) && value != "" && pattern != ""
-	if comparesGPUs || strings.ContainsAny(both, unknown+`\*?[`) {
+	comparesJobValue := strings.Contains(both, jobValue) && value != "" && pattern != ""
+	if comparesJobValue || strings.ContainsAny(both, unknown+`\*?[`) {
 		return undecided
 	}
 	return verdictOf(value == pattern)
@@ -313,7 +313,7 @@ func (s *shell) cases(at place, clause *syntax.CaseClause) {
 	subject := at
 	subject.acceptsEmpty = true
 	s.word(subject, clause.Word, asText)
-	subject.isDeciding = true
+	subject.inCondition = true
 	value, isOpen := s.certain(subject, clause.Word), holds // isOpen holds while no earlier branch is taken
 	for _, item := range clause.Items {
 		v, tested := fails, []syntax.Node{clause.Word}

@@ -54,7 +54,7 @@ func (c *checker) noteDaemon(at place, args []string) {
 	switch program, rest := filepath.Base(inv.args[0]), inv.args[1:]; program {
 	case "docker", "nvidia-docker", "podman":
 		d.Containers.Add(inv.args, unknown, container.Caller{
-			Place: at.String(), UsesSudo: at.inSudo, NamesLabel: at.namesLabel,
+			Place: at.String(), UsesSudo: at.inSudo, NamesLabel: at.namesLabel, KeepsOutput: at.isCaptured && !at.writesFile,
 			SetsDaemon: c.assigned["DOCKER_HOST"] || c.assigned["DOCKER_CONTEXT"], RunsTreenode: slices.Contains(rest, ownProgram),
 		})
 		if !slices.ContainsFunc(rest, isOwnProgram) && !c.assigned["NV_GPU"] { // nvidia-docker takes its GPUs from that variable

@@ -130,7 +130,7 @@ func (c *checker) launcherGPUs(at place, args []string) {
 
 // mayBeOwn reports whether a value is, or may be, made from the job's own GPUs.
 func (c *checker) mayBeOwn(value string) bool {
-	return strings.Contains(value, ownGPUs) || (c.readsGPUs && strings.Contains(value, unknown) && !strings.Contains(value, counted))
+	return strings.Contains(value, jobValue) || (c.readsGPUs && strings.Contains(value, unknown) && !strings.Contains(value, counted))
 }
 
 // isCounted reports whether the first value of a loop or of an array is a number, or a range of numbers.

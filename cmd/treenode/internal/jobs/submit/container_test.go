@@ -27,7 +27,7 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"sudo docker run" + label + "x":        true,
 		"docker run x; sudo true":              true,
 		"docker run" + label + "x":             false,
-		"docker run --label-file labels x":     false,
+		"docker run --label-file labels x":     true,
 		"podman run x; docker build -t run .":  false,
 		`[ -z "$DEBUG" ] || docker run x bash`: false,
 
@@ -54,6 +54,13 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"c=$(docker run -d" + label + "x); docker exec $c work":     false,
 		"c=$(docker create x); docker cp $c:/out .; docker rm $c":   false,
 		"podman exec tools work; podman-compose up; docker logs db": false,
+
+		"docker run -d --name c" + label + "x; docker exec -it -w /w c work":      false,
+		"docker run -d --name c" + label + "x >/dev/null; docker exec tools work": true,
+		"docker run -d --name c-$$" + label + "x; docker exec c-$$ work":          false,
+		"c=$(docker run -d" + label + `x); bash -c "docker exec $c work -v"`:      false,
+		"c=$(docker run -d" + label + `x); trap "docker exec $c save" EXIT`:       false,
+		"echo treenode.claim=$TREENODE_CONSUMER >l; docker run --label-file l x":  false,
 
 		"docker compose -p treenode-claim- up":                               true, // the user's shell has expanded the variable
 		"docker run --label treenode.claim= x":                               true,
