@@ -30,8 +30,8 @@ func (p *addressOverrides) resolve(id raft.ServerID, configured raft.ServerAddre
 	return configured
 }
 
-// set records a server's actual address, replacing any earlier override, and
-// reports whether it is a new one that differs from the configured address.
+// set records a server's actual address, replacing any earlier override of that server or
+// with that address. It reports whether the address is new and differs from the configured one.
 func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAddress) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -39,7 +39,7 @@ func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAdd
 	if p.actual[key] == addr {
 		return false
 	}
-	maps.DeleteFunc(p.actual, func(s raft.Server, _ raft.ServerAddress) bool { return s.ID == id })
+	maps.DeleteFunc(p.actual, func(s raft.Server, at raft.ServerAddress) bool { return s.ID == id || at == addr })
 	if p.actual == nil {
 		p.actual = map[raft.Server]raft.ServerAddress{}
 	}

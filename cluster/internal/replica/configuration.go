@@ -100,9 +100,13 @@ func (r *Replica) HasMember(nodeID string) bool {
 
 // MemberAt returns the node ID of the member at addr, or "" if there is none. A member that was found
 // there takes precedence over one that is only configured there, as happens when members swap addresses.
+// The leader takes precedence over both, because a node that has a leader no longer searches for members.
 func (r *Replica) MemberAt(addr string) (nodeID string) {
 	if !signal.Closed(r.opened) {
 		return ""
+	}
+	if at, id := r.raft.LeaderWithID(); id != "" && string(at) == addr {
+		return peer.NodeOf(string(id))
 	}
 	servers, _ := r.Configured() // nil on error
 	for _, s := range servers {

@@ -98,6 +98,15 @@ func TestFoundMemberTakesOverAddress(t *testing.T) {
 				t.Errorf("MemberAt(%s) = %q, want c", addr, got)
 			}
 		}
+		leader.RecordAddress(raft.Server{ID: "d@1", Address: "d"}, "d")
+		if got := leader.MemberAt("d"); got != "d" {
+			t.Errorf("MemberAt(d) = %q after d has returned, want d", got)
+		}
+		addr, _, _ := leader.Leader()
+		leader.RecordAddress(raft.Server{ID: "c@1", Address: "c"}, addr)
+		if got := leader.MemberAt(addr); got == "c" || got == "" {
+			t.Errorf("MemberAt(%s) = %q, want the leader", addr, got)
+		}
 	})
 }
 
