@@ -79,14 +79,19 @@ func playSpec(t *testing.T, text string) {
 // none for that long. A limit on the elapsed time would also end a history that only waits for a processor, as it does while other
 // tests run many processes.
 func panicOnHang(timeout time.Duration) {
-	var before time.Duration
-	for range time.Tick(timeout) {
+	const interval = time.Second
+	var before, idle time.Duration
+	for range time.Tick(interval) {
 		var usage syscall.Rusage
 		must(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 		used := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-		if used >= timeout || used-before < timeout/1000 {
+		idle += interval
+		if used-before > interval/50 { // polling takes less
+			idle = 0
+		}
+		if used >= timeout || idle >= timeout {
 			debug.SetTraceback("all")
-			panic(fmt.Sprintf("the history hangs: it has used a processor for %v, and for %v in the last %v", used, used-before, timeout))
+			panic(fmt.Sprintf("the history hangs: it has used a processor for %v, and hardly at all for %v", used, idle))
 		}
 		before = used
 	}
