@@ -286,6 +286,14 @@ type Limit struct {
 	Used    int64 // what its consumers hold
 }
 
+// WithoutLimits returns a copy of the state in which no project or user has a limit. It is for searches, and is never stored.
+func (s *State) WithoutLimits() *State {
+	next := &State{tables: s.tables, revision: s.revision}
+	next.quotas, next.numLimits = newTable[string, *quota](searchOrdered), 0
+	next.userLimits, next.userUsage = newTable(searchUserClass), newTable(searchUserClass)
+	return next
+}
+
 // NumLimits counts the limits.
 func (s *State) NumLimits() int { return s.numLimits }
 

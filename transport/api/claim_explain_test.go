@@ -87,11 +87,18 @@ func TestRejectionForLackOfRoomKeepsItsReason(t *testing.T) {
 	l := newStoredLab(t)
 	l.apply(tree.SetUserLimit{User: "ann", Class: "VCPU", Amount: 1})
 	l.reconfigure(rejectingQueueNode{l.node, &tree.Error{Code: tree.CodeCapacityExceeded}}, Config{})
-	const tooLarge = `{"find": {"question": {"groups": [{"resources": {"VCPU": 100000}}]}, "for_seconds": 600, "wait_seconds": 60}}`
-	got := l.want(409, "ann", "POST /v1/claims", tooLarge)
-	for _, want := range []string{"nothing_fits", `"explanation"`} {
-		if !strings.Contains(got, want) {
-			t.Errorf("got %s, want %s", got, want)
+	for _, test := range []struct {
+		resources     string
+		count, status int
+		want          string
+	}{
+		{`"VCPU": 100000`, 1, 409, `"nothing_fits","message":"there is no room for the claim","field":"find","explanation"`},
+		{`"VCPU": 8`, 50, 409, " of 50"},
+		{`"VCPU": 2, "CUSTOM_TYPO": 1`, 1, 404, "CUSTOM_TYPO"},
+	} {
+		body := fmt.Sprintf(`{"find": {"question": {"groups": [{"resources": {%s}}]}, "count": %d, "for_seconds": 600, "wait_seconds": 60}}`, test.resources, test.count)
+		if got := l.want(test.status, "ann", "POST /v1/claims", body); !strings.Contains(got, test.want) {
+			t.Errorf("got %s, want %s", got, test.want)
 		}
 	}
 }
