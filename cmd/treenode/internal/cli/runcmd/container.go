@@ -1,12 +1,15 @@
 package runcmd
 
 import (
+	"context"
+
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/container"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/enforce"
 	"github.com/treenode/treenode/cmd/treenode/internal/host/process"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/jobscript"
+	"github.com/treenode/treenode/cmd/treenode/internal/jobs/lifecycle"
 	"github.com/treenode/treenode/cmd/treenode/internal/jobs/submit"
 	"github.com/treenode/treenode/cmd/treenode/internal/treeview"
 	"github.com/treenode/treenode/internal/phrase"
@@ -15,12 +18,20 @@ import (
 
 // checkDaemon rejects a container that cannot be part of the job, and warns of one that would miss its grace period. For
 // any other command, it warns of work that is left to a daemon, or refuses that if it could outlive a licence.
-func (c *reporter) checkDaemon(q wire.Question, daemons jobscript.Daemons) error {
+func (c *reporter) checkDaemon(ctx context.Context, q wire.Question, daemons jobscript.Daemons) error {
 	command, err := submit.ContainerOf(q, c.args)
 	flags := c.session.Cmd.Flags()
 	switch usesClaim := c.flags != nil && c.flags.existing != ""; {
 	case usesClaim, command == nil && err == nil:
-		if err := refuseScript(c.session.Cmd, submit.CheckStoppable(q, c.args, daemons)); err != nil {
+		var nest lifecycle.Nest
+		if inForeground := c.flags != nil; inForeground && daemons.Containers.Unstoppable != nil {
+			nest = lifecycle.Nest{Client: c.session.Client, Outer: cmdutil.OuterConsumers()}
+		}
+		outerHoldsLicence, err := nest.HoldsLicence(ctx)
+		if err != nil {
+			return startFailure(ctx, err)
+		}
+		if err := refuseScript(c.session.Cmd, submit.CheckStoppable(q, c.args, daemons, outerHoldsLicence)); err != nil {
 			return err
 		}
 		c.daemons = daemons

@@ -131,7 +131,7 @@ func supervise(cmd *cobra.Command, flags claimFlags, command process.Command) er
 	if err := checkSelections(waitCtx, s, &flags, spec.Request.Question, command.Args, findings.Selections); err != nil {
 		return startFailure(waitCtx, err)
 	}
-	if err := report.checkDaemon(spec.Request.Question, findings.Daemons); err != nil {
+	if err := report.checkDaemon(waitCtx, spec.Request.Question, findings.Daemons); err != nil {
 		return err
 	}
 	for _, text := range append(findings.GPUWarnings, installNotes(command.Args[0])...) {

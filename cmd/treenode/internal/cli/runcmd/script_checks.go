@@ -119,7 +119,7 @@ func (r *retry) checkScripts(ctx context.Context) error {
 		}
 		report := r.CheckScripts(o)
 		args := dispatch.Convert[string](o.Job.Args)
-		err := refuseScript(r.session.Cmd, errors.Join(report.Refusal, submit.CheckStoppable(o.Request.Question, args, report.Daemons)))
+		err := refuseScript(r.session.Cmd, errors.Join(report.Refusal, submit.CheckStoppable(o.Request.Question, args, report.Daemons, false)))
 		isAccepted := slices.Equal(report.Selections, accepted) && reflect.DeepEqual(o.Request.Question, question)
 		if err == nil && !isAccepted {
 			question, accepted = o.Request.Question, report.Selections

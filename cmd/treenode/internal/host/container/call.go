@@ -13,8 +13,8 @@ import (
 // lacks it if the user's own shell has expanded the variable.
 const ClaimPlaceholder = "UUID-OF-THE-CLAIM"
 
-// joinedLabel matches the option before a label in the same word.
-var joinedLabel = lazyregexp.New(`^(--label=|-l=?)`)
+// labelFlag matches the option for a label up to its value, also after other short options.
+var labelFlag = lazyregexp.New(`--label[\s=]+|\s-[dit]*l[\s=]*`)
 
 // allGPUs matches the options that give a container all GPUs.
 var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
@@ -72,8 +72,8 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 		if !mayHaveMoreOptions {
 			beforeImage = strings.Join(rest[:len(rest)-len(operands)], " ")
 		}
-		c.isOwn = slices.ContainsFunc(strings.Fields(beforeImage), func(word string) bool {
-			return namesClaim(joinedLabel.ReplaceAllString(word, ""), Label+"=", unknown)
+		c.isOwn = slices.ContainsFunc(strings.Fields(labelFlag.ReplaceAllString(beforeImage, " --label=")), func(word string) bool {
+			return namesClaim(word, "--label="+Label+"=", unknown)
 		})
 		c.asksForAllGPUs = allGPUs.MatchString(line)
 		c.mayBeOwn = c.isOwn || (scriptNamesLabel && (mayHaveMoreOptions || strings.Contains(beforeImage, "--label-file")))

@@ -20,16 +20,16 @@ type Job struct {
 	Report func(text string)
 	// IsShuttingDown reports whether the machine is shutting down.
 	IsShuttingDown func() bool
-	// HoldsLicence is set if the claim has a class for which IsLicence is true. Not even a script that succeeds may then leave a
-	// container behind. Other jobs save that call of docker.
+	// HoldsLicence is set if the claim, or that of an outer job, has a class for which IsLicence is true. Not even a script that
+	// succeeds may then leave a container behind. Other jobs save those calls of docker.
 	HoldsLicence bool
 }
 
-// RunFunc behaves like process.Supervisor.Run.
-type RunFunc func(process.Command, process.Control) (process.Result, error)
+// runFunc behaves like process.Supervisor.Run.
+type runFunc func(process.Command, process.Control) (process.Result, error)
 
 // Run calls run, and returns once the job's containers have ended too.
-func (j Job) Run(c process.Command, control process.Control, run RunFunc) (process.Result, error) {
+func (j Job) Run(c process.Command, control process.Control, run runFunc) (process.Result, error) {
 	command, err := Parse(c.Args)
 	if command != nil && hasGPUs(c.Env) {
 		err = command.UseJobGPUs()
@@ -70,10 +70,9 @@ func (j Job) Run(c process.Command, control process.Control, run RunFunc) (proce
 	return result, err
 }
 
-// runScript runs any command other than "docker run". It stops the containers to which that has given the job's label or project,
-// and removes the project's networks. Most jobs have no container, so an outage of Docker delays only a job with a licence, and only
-// if Docker responded at its start.
-func (j Job) runScript(c process.Command, control process.Control, run RunFunc, kill *deadline) (process.Result, error) {
+// runScript runs any command other than "docker run", and then ends the containers that have the job's label or project. Most jobs
+// have none, so a failed search is repeated only for a job with a licence, and only if Docker responded at the job's start.
+func (j Job) runScript(c process.Command, control process.Control, run runFunc, kill *deadline) (process.Result, error) {
 	var containers *group
 	if j.HoldsLicence {
 		containers = j.scriptGroup(c.Env, "docker")
@@ -102,12 +101,14 @@ func (j Job) runScript(c process.Command, control process.Control, run RunFunc, 
 		return result, nil
 	}
 	kill.shorten(c.Grace)
-	if left, err := containers.unfinished(); len(left) > 0 || (err != nil && isWatched) {
+	switch found, err := containers.states(); {
+	case len(found) > 0 || (err != nil && isWatched):
 		containers.stop(kill)
-	} else if err != nil {
-		return result, nil //nolint:nilerr // the user may have no access to Docker
+		containers.disableRestarts()
+		containers.removeNetworks()
+	case err == nil: // after an error, the user may have no access to Docker
+		containers.removeNetworks()
 	}
-	containers.removeNetworks(projectLabelOf(c.Env))
 	return result, nil
 }
 
@@ -136,7 +137,8 @@ func (j Job) scriptGroup(env []string, args ...string) *group {
 	if !found {
 		return nil
 	}
-	containers.labels = append(containers.labels, projectLabelOf(env))
+	containers.project = projectLabel + "=" + projectPrefix + process.Getenv(env, process.ConsumerVariable)
+	containers.labels = append(containers.labels, containers.project)
 	return containers
 }
 

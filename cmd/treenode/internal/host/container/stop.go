@@ -49,7 +49,9 @@ type group struct {
 	docker docker
 	// labels are alternatives: a container with any of them is the job's.
 	labels []string
-	report func(text string)
+	// project is the one of them that Compose sets. It is "" for a job whose command is "docker run".
+	project string
+	report  func(text string)
 }
 
 func (g *group) call(args ...string) (string, error) {
@@ -85,8 +87,8 @@ var endedStates = []string{"exited", "dead", "stopped"}
 // the end from conmon, which is one of the job's processes, and so gets SIGKILL together with the container.
 const staleState = "container state improper: stopped"
 
-// unfinished returns the state of each container that has not ended, by its ID. With an error, the result is incomplete.
-func (g *group) unfinished() (map[string]string, error) {
+// states returns the state of each container, by its ID. With an error, the result is incomplete.
+func (g *group) states() (map[string]string, error) {
 	states := map[string]string{}
 	for _, label := range g.labels { // one call would list only the containers that have all labels
 		out, err := g.list(label)
@@ -95,7 +97,7 @@ func (g *group) unfinished() (map[string]string, error) {
 		}
 		for line := range strings.Lines(out) {
 			// Podman 4.3 describes the state, as in "Exited (0) 2 seconds ago".
-			if words := strings.Fields(strings.ToLower(line)); len(words) > 1 && !slices.Contains(endedStates, words[1]) {
+			if words := strings.Fields(strings.ToLower(line)); len(words) > 1 {
 				states[words[0]] = words[1]
 			}
 		}
@@ -109,8 +111,8 @@ func (g *group) stop(kill *deadline) {
 	sent, reported, stale := map[string]string{}, map[string]bool{}, map[string]bool{}
 	var killing time.Time // when SIGKILL became due
 	for responded := time.Now(); ; time.Sleep(pollInterval) {
-		states, err := g.unfinished()
-		maps.DeleteFunc(states, func(id, _ string) bool { return stale[id] })
+		states, err := g.states()
+		maps.DeleteFunc(states, func(id, state string) bool { return stale[id] || slices.Contains(endedStates, state) })
 		switch {
 		case err != nil && time.Since(responded) < maxOutage:
 			continue
@@ -162,14 +164,22 @@ func (g *group) finishRemoval(id string) {
 	}
 }
 
-// removeNetworks removes the networks with a label. Docker has addresses for only about 30, which all its users share.
-func (g *group) removeNetworks(label string) {
-	out, err := g.call("network", "ls", "--quiet", "--filter", "label="+label)
+// disableRestarts removes the containers' restart policies. With "always", the daemon's next start would run them without a claim.
+func (g *group) disableRestarts() {
+	if states, _ := g.states(); len(states) > 0 { // stop has reported an outage
+		// The call fails for a container that is being removed, and in Podman 4, which has no daemon to restart one.
+		_, _ = g.call(append([]string{"update", "--restart", "no"}, slices.Sorted(maps.Keys(states))...)...)
+	}
+}
+
+// removeNetworks removes the networks of the job's project. Docker has addresses for only about 30, which all its users share.
+func (g *group) removeNetworks() {
+	out, err := g.call("network", "ls", "--quiet", "--filter", "label="+g.project)
 	if ids := strings.Fields(out); err == nil && len(ids) > 0 {
 		_, err = g.call(append([]string{"network", "rm"}, ids...)...)
 	}
 	if err != nil {
-		g.report(fmt.Sprintf("warning: Docker's networks with the label %s may remain: %v", label, err))
+		g.report(fmt.Sprintf("warning: Docker's networks with the label %s may remain: %v", g.project, err))
 	}
 }
 

@@ -28,6 +28,7 @@ case $* in
 "ps --all --filter label=treenode.claim=c "*) for file in *.state; do read -r state <$file; echo ${file%.*} $state; done; exit ;;
 "ps "*) [ ! -e flaky.state ] || [ -e flaked ] || { echo >flaked; exit 1; }; exit ;;
 "network ls "*) exit ;;
+"update "*) echo $* >updated; exit ;;
 *unlucky) [ -e failed ] || { : >failed; exit 1; }; echo exited >unlucky.state ;;
 *"SIGTERM slow") ;;
 *immortal) echo permission denied >&2; exit 1 ;;
@@ -128,6 +129,9 @@ func TestScriptWithALicenceOutlastsAnOutageOfDocker(t *testing.T) {
 		if got, _ := os.ReadFile(dir + "/log"); string(got) != "SIGTERM a\n" {
 			t.Errorf("got the calls %q, want SIGTERM to the container a", got)
 		}
+		if got, _ := os.ReadFile(dir + "/updated"); string(got) != "update --restart no a\n" {
+			t.Errorf("got the call %q, want one that removes the restart policy of a", got)
+		}
 	})
 }
 
@@ -192,4 +196,15 @@ func TestWatchdogStopsTheContainerOfADeadSupervisor(t *testing.T) {
 	watchdog.Process.Kill()
 	watchdog.Wait()
 	log.Close()
+}
+
+func TestWatchdogStopsAContainerThatAScriptStartsInItsGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := fakeDocker(t, map[string]string{"old": "exited"})
+		time.AfterFunc(time.Minute, func() { noError(t, os.WriteFile(dir+"/late.state", []byte("running\n"), 0o600)) })
+		watchOrder{Docker: []string{dir + "/docker"}, Labels: []string{"treenode.claim=c"}, Project: "p", Grace: time.Minute}.stop()
+		if got, _ := os.ReadFile(dir + "/log"); string(got) != "SIGKILL late\n" {
+			t.Errorf("got the calls %q, want SIGKILL to the container late", got)
+		}
+	})
 }

@@ -64,9 +64,8 @@ type Calls struct {
 	own []string
 	// hasComputedName is set if the script may refer to one of them by a computed name or by its ID.
 	hasComputedName bool
-	// hasOutside is set if a container needs outsideWarning. caveat is the warning otherwise, or "".
-	hasOutside bool
-	caveat     string
+	// These are set if a call needs outsideWarning, composeWarning or execWarning.
+	hasOutside, hasCompose, hasDoubtfulExec bool
 }
 
 // Add adds the next command line of docker, nvidia-docker or podman, in which unknown stands for the computed parts.
@@ -80,13 +79,14 @@ func (s *Calls) Add(args []string, unknown string, by Caller) {
 	case isExec && !isComputed && slices.Contains(s.own, c.container):
 		c.mayBeOwn = true
 	case isExec && len(s.own) > 0 && (isComputed || s.hasComputedName):
-		c.mayBeOwn, s.caveat = true, cmp.Or(s.caveat, execWarning)
+		c.mayBeOwn, s.hasDoubtfulExec = true, true
 	case c.isCompose && c.isOwn:
-		s.caveat = composeWarning
+		s.hasCompose = true
 	case (!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode:
 		s.hasOutside = true
 	}
-	if c.mayBeOwn && c.mayDetach {
+	// The shell may have put a named container into the background.
+	if isNamed := c.container != "" && !isComputed; c.mayBeOwn && !isExec && (c.mayDetach || isNamed) {
 		s.own, s.hasComputedName = append(s.own, c.container), s.hasComputedName || isComputed || by.KeepsOutput
 	}
 	// Podman's containers descend from the job, and so end with it.
@@ -119,16 +119,21 @@ func (c call) remedy(by Caller) string {
 // Merge adds the findings for another job of the same sweep.
 func (s *Calls) Merge(other Calls) {
 	s.Unstoppable = cmp.Or(s.Unstoppable, other.Unstoppable)
-	s.hasOutside, s.caveat = s.hasOutside || other.hasOutside, cmp.Or(s.caveat, other.caveat)
+	s.hasOutside = s.hasOutside || other.hasOutside
+	s.hasCompose = s.hasCompose || other.hasCompose
+	s.hasDoubtfulExec = s.hasDoubtfulExec || other.hasDoubtfulExec
 }
 
 // Warning returns the lines of a warning if a container is not limited to the job's time and GPUs, or else nil.
-func (s Calls) Warning() []string {
-	switch {
-	case s.hasOutside:
+func (s Calls) Warning() (lines []string) {
+	if s.hasOutside {
 		return outsideWarning
-	case s.caveat != "":
-		return []string{s.caveat}
 	}
-	return nil
+	if s.hasCompose {
+		lines = append(lines, composeWarning)
+	}
+	if s.hasDoubtfulExec {
+		lines = append(lines, execWarning)
+	}
+	return lines
 }

@@ -17,12 +17,16 @@ import (
 
 // This file stops a job's container if the job's supervisor dies.
 
+// killMargin is how long after its grace period a script is taken to have ended, and its last call of docker to have arrived.
+const killMargin = time.Second
+
 // watchOrder is what the watchdog reads from its standard input. It is not in the arguments, so that "pkill -f docker"
 // spares the watchdog.
 type watchOrder struct {
-	Docker []string
-	Labels []string
-	Grace  time.Duration
+	Docker  []string
+	Labels  []string
+	Project string
+	Grace   time.Duration
 }
 
 // watch starts the watchdog. It returns the function that ends the watchdog.
@@ -53,7 +57,7 @@ func (g *group) watch(control process.Control) (dismiss func(), _ error) {
 		_, _ = io.WriteString(orders, "{}")
 		_ = cmd.Wait()
 	}
-	err = json.NewEncoder(orders).Encode(watchOrder{Docker: g.docker.args, Labels: g.labels, Grace: control.OrphanGrace})
+	err = json.NewEncoder(orders).Encode(watchOrder{Docker: g.docker.args, Labels: g.labels, Project: g.project, Grace: control.OrphanGrace})
 	if err == nil {
 		_, err = replies.Read(make([]byte, 1))
 	}
@@ -81,11 +85,21 @@ func runWatchdog() {
 		return
 	}
 	fmt.Fprintln(os.Stdout)
-	if in.Decode(new(struct{})) == nil {
-		return
+	if in.Decode(new(struct{})) != nil {
+		order.stop()
 	}
+}
+
+// stop ends the containers of a job whose supervisor has died.
+func (order watchOrder) stop() {
 	var kill deadline
 	kill.shorten(order.Grace)
-	containers := group{docker: docker{args: order.Docker}, labels: order.Labels, report: func(string) {}}
+	containers := group{docker: docker{args: order.Docker}, labels: order.Labels, project: order.Project, report: func(string) {}}
 	containers.stop(&kill)
+	if order.Project != "" { // a script can start further containers until its own SIGKILL
+		time.Sleep(time.Until(kill.at) + killMargin)
+		containers.stop(&kill)
+		containers.disableRestarts()
+		containers.removeNetworks()
+	}
 }

@@ -34,8 +34,9 @@ func ContainerOf(q wire.Question, args []string) (*container.Command, error) {
 }
 
 // CheckStoppable refuses a job whose licence or id could be given out again while a container of its script still uses it.
-func CheckStoppable(q wire.Question, args []string, daemons jobscript.Daemons) error {
-	if command, err := container.Parse(args); command != nil || err != nil || !asksForLicence(q) {
+// outerHoldsLicence is set if the job is nested in one that holds a licence or an id.
+func CheckStoppable(q wire.Question, args []string, daemons jobscript.Daemons, outerHoldsLicence bool) error {
+	if command, err := container.Parse(args); command != nil || err != nil || (!outerHoldsLicence && !asksForLicence(q)) {
 		return nil //nolint:nilerr // the job's own "docker run" gets the label, and has its own checks
 	}
 	return daemons.Containers.Unstoppable

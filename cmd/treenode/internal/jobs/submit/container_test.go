@@ -17,7 +17,7 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 	check := func(q wire.Question, isRefused bool, args ...string) {
 		t.Helper()
 		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder", "TREENODE_CONSUMER=outer"}})
-		if err := CheckStoppable(q, args, report.Daemons); (err != nil) != isRefused {
+		if err := CheckStoppable(q, args, report.Daemons, false); (err != nil) != isRefused {
 			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
 		}
 	}
@@ -61,6 +61,10 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"c=$(docker run -d" + label + `x); bash -c "docker exec $c work -v"`:      false,
 		"c=$(docker run -d" + label + `x); trap "docker exec $c save" EXIT`:       false,
 		"echo treenode.claim=$TREENODE_CONSUMER >l; docker run --label-file l x":  false,
+
+		"docker run --name c" + label + "x & docker exec c work": false,
+		"docker run -e treenode.claim=$TREENODE_CONSUMER x":      true,
+		"docker run -dl treenode.claim=$TREENODE_CONSUMER x":     false,
 
 		"docker compose -p treenode-claim- up":                               true, // the user's shell has expanded the variable
 		"docker run --label treenode.claim= x":                               true,
@@ -113,5 +117,12 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 	check(wire.Question{Query: "resources=VCPU:1&required=CUSTOM_FAST"}, false, "env", "docker", "run", "x")
 	for _, q := range []wire.Question{licence, {Query: "resources1=VCPU:1,CUSTOM_PORT:1"}, {Groups: []wire.Group{{IDs: map[string][]string{"CUSTOM_PORT": {"80"}}}}}} {
 		check(q, true, "env", "A=1", "docker", "run", "x")
+	}
+}
+
+func TestContainerThatCouldOutliveAnOuterLicenceIsRefused(t *testing.T) {
+	args := []string{"sh", "-c", "docker run x"}
+	if err := CheckStoppable(wire.Question{}, args, jobscript.Check(jobscript.Job{Args: args}).Daemons, true); err == nil {
+		t.Error("got no refusal, want one")
 	}
 }
