@@ -2,6 +2,7 @@ package replica
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -45,6 +46,16 @@ func (p *addressOverrides) set(id raft.ServerID, configured, addr raft.ServerAdd
 	}
 	p.actual[key] = addr
 	return addr != configured
+}
+
+// dropOutdated deletes the overrides of servers whose configured address has changed. They would
+// otherwise apply again if a server returned to its earlier address.
+func (p *addressOverrides) dropOutdated(configured []raft.Server) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.actual, func(key raft.Server, _ raft.ServerAddress) bool {
+		return slices.ContainsFunc(configured, func(s raft.Server) bool { return s.ID == key.ID && s.Address != key.Address })
+	})
 }
 
 // AddressOf returns the actual address of a server in the configuration.

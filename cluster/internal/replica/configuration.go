@@ -31,7 +31,9 @@ func (r *Replica) Configured() ([]raft.Server, error) {
 	if err := future.Error(); err != nil {
 		return nil, errs.New(errs.NotReady, err, "cannot read the list of cluster members")
 	}
-	return slices.Clone(future.Configuration().Servers), nil
+	servers := slices.Clone(future.Configuration().Servers)
+	r.addresses.dropOutdated(servers)
+	return servers, nil
 }
 
 // ConfigurationIndex returns the index of the entry that made the latest configuration.

@@ -86,6 +86,19 @@ func TestMovedMemberIsReached(t *testing.T) {
 	})
 }
 
+func TestMemberReturnsToItsFirstAddress(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		must(t, leader.AddNonvoter("b@1", "first"))
+		leader.RecordAddress(raft.Server{ID: "b@1", Address: "first"}, "second")
+		for _, addr := range []string{"second", "first"} {
+			must(t, leader.AddNonvoter("b@1", addr))
+			if got := leader.MemberAt(addr); got != "b" {
+				t.Errorf("MemberAt(%s) = %q, want b", addr, got)
+			}
+		}
+	})
+}
+
 // Until a swap of addresses is complete, a member may run at the configured address of another.
 func TestFoundMemberTakesOverAddress(t *testing.T) {
 	withLeader(t, func(t *testing.T, leader *testServer) {
