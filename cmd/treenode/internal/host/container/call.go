@@ -14,7 +14,7 @@ import (
 const ClaimPlaceholder = "UUID-OF-THE-CLAIM"
 
 // labelFlag matches the option for a label up to its value, also after other short options.
-var labelFlag = lazyregexp.New(`--label[\s=]+|\s-[dit]*l[\s=]*`)
+var labelFlag = lazyregexp.New(`--label[\s=]+|\s-[ditPq]*l[\s=]*`)
 
 // allGPUs matches the options that give a container all GPUs.
 var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
@@ -33,7 +33,7 @@ type call struct {
 	isOwn, asksForAllGPUs bool
 	// mayBeOwn is set if isOwn is, or if options that can't be read may have the label.
 	mayBeOwn bool
-	// mayDetach is set if the container may still run when the call returns.
+	// mayDetach is set if the container may still run when the script goes on.
 	mayDetach bool
 }
 
@@ -58,7 +58,8 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 	if c.isCompose {
 		c.starts = c.starts || strings.HasPrefix(c.verb, unknown)
 		c.isOwn = namesClaim(globals.last("-p", "--project-name").value, projectPrefix, unknown)
-		c.mayBeOwn, c.mayDetach, c.container = c.isOwn, true, unknown
+		c.container = unknown
+		c.mayBeOwn, c.mayDetach = c.isOwn, true
 		return c
 	}
 	if c.verb == "exec" && len(operands) > 0 {
@@ -78,10 +79,11 @@ func parseCall(args []string, unknown string, scriptNamesLabel bool) (c call) {
 		c.asksForAllGPUs = allGPUs.MatchString(line)
 		c.mayBeOwn = c.isOwn || (scriptNamesLabel && (mayHaveMoreOptions || strings.Contains(beforeImage, "--label-file")))
 		c.container = options.last("--name").value
+		// The shell may put a named container into the background.
+		c.mayDetach = c.container != "" || (mayHaveMoreOptions && !c.isOwn) || options.last("-d", "--detach").isOn()
 		if mayHaveMoreOptions {
 			c.container = unknown
 		}
-		c.mayDetach = (mayHaveMoreOptions && !c.isOwn) || options.last("-d", "--detach").isOn()
 	}
 	return c
 }

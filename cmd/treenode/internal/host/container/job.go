@@ -42,7 +42,11 @@ func (j Job) Run(c process.Command, control process.Control, run runFunc) (proce
 	defer close(done)
 	control.Stops = observe(control.Stops, &kill, done)
 	if command == nil {
-		return j.runScript(c, control, run, &kill)
+		result, err := j.runScript(c, control, run, &kill)
+		if j.HoldsLicence { // the containers of nested jobs may use it
+			process.AwaitWatchdogs()
+		}
+		return result, err
 	}
 
 	containers, found := j.groupOf(command.docker, c.Env)

@@ -208,3 +208,24 @@ func TestWatchdogStopsAContainerThatAScriptStartsInItsGracePeriod(t *testing.T) 
 		}
 	})
 }
+
+// The watchdog stands for that of a nested job, whose supervisor has been killed.
+func TestJobWithALicenceWaitsForAnInheritedWatchdog(t *testing.T) {
+	dir := fakeDocker(t, map[string]string{"slow": "running"})
+	order, err := json.Marshal(watchOrder{Docker: []string{dir + "/docker"}, Labels: []string{"treenode.claim=c"}, Grace: pollInterval})
+	noError(t, err)
+	watchdog := &exec.Cmd{Path: "/proc/self/exe", Args: []string{process.WatchdogName}, Stdin: strings.NewReader(string(order))}
+	watchdog.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	replies, err := watchdog.StdoutPipe()
+	noError(t, errors.Join(err, watchdog.Start()))
+	defer watchdog.Wait()
+	run := func(process.Command, process.Control) (process.Result, error) {
+		_, err := replies.Read(make([]byte, 1))
+		return process.Result{}, err
+	}
+	_, err = Job{HoldsLicence: true}.Run(process.Command{Args: []string{"sh"}, Env: []string{"PATH=" + t.TempDir()}}, process.Control{}, run)
+	noError(t, err)
+	if got, _ := os.ReadFile(dir + "/slow.state"); string(got) != "exited\n" {
+		t.Errorf("got the state %q at the job's end, want exited", got)
+	}
+}

@@ -85,8 +85,7 @@ func (s *Calls) Add(args []string, unknown string, by Caller) {
 	case (!c.isOwn || c.asksForAllGPUs) && !by.RunsTreenode:
 		s.hasOutside = true
 	}
-	// The shell may have put a named container into the background.
-	if isNamed := c.container != "" && !isComputed; c.mayBeOwn && !isExec && (c.mayDetach || isNamed) {
+	if c.mayBeOwn && c.mayDetach {
 		s.own, s.hasComputedName = append(s.own, c.container), s.hasComputedName || isComputed || by.KeepsOutput
 	}
 	// Podman's containers descend from the job, and so end with it.

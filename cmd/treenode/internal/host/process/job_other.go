@@ -51,3 +51,6 @@ func (*Supervisor) Close() {}
 
 // Detach does nothing.
 func (*Supervisor) Detach(int) {}
+
+// AwaitWatchdogs does nothing, because no job runs on this system.
+func AwaitWatchdogs() {}

@@ -66,6 +66,8 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"docker run -e treenode.claim=$TREENODE_CONSUMER x":      true,
 		"docker run -dl treenode.claim=$TREENODE_CONSUMER x":     false,
 
+		"docker run --name c-$$" + label + "x & docker exec c-$$ work": false,
+
 		"docker compose -p treenode-claim- up":                               true, // the user's shell has expanded the variable
 		"docker run --label treenode.claim= x":                               true,
 		"docker compose -p treenode-claim-$TREENODE_CONSUMER-test up":        true,
