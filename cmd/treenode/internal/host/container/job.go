@@ -44,7 +44,7 @@ func (j Job) Run(c process.Command, control process.Control, run runFunc) (proce
 	if command == nil {
 		result, err := j.runScript(c, control, run, &kill)
 		if j.HoldsLicence { // the containers of nested jobs may use it
-			process.AwaitWatchdogs()
+			process.AwaitWatchdogs(func() { j.Report("waiting for any containers of a nested job to end") })
 		}
 		return result, err
 	}

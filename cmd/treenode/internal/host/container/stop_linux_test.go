@@ -223,9 +223,11 @@ func TestJobWithALicenceWaitsForAnInheritedWatchdog(t *testing.T) {
 		_, err := replies.Read(make([]byte, 1))
 		return process.Result{}, err
 	}
-	_, err = Job{HoldsLicence: true}.Run(process.Command{Args: []string{"sh"}, Env: []string{"PATH=" + t.TempDir()}}, process.Control{}, run)
+	reports := 0
+	job := Job{HoldsLicence: true, Report: func(string) { reports++ }}
+	_, err = job.Run(process.Command{Args: []string{"sh"}, Env: []string{"PATH=" + t.TempDir()}}, process.Control{}, run)
 	noError(t, err)
-	if got, _ := os.ReadFile(dir + "/slow.state"); string(got) != "exited\n" {
-		t.Errorf("got the state %q at the job's end, want exited", got)
+	if got, _ := os.ReadFile(dir + "/slow.state"); string(got) != "exited\n" || reports != 1 {
+		t.Errorf("got the state %q at the job's end and %d messages, want exited and one", got, reports)
 	}
 }

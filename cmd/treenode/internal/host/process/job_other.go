@@ -53,4 +53,4 @@ func (*Supervisor) Close() {}
 func (*Supervisor) Detach(int) {}
 
 // AwaitWatchdogs does nothing, because no job runs on this system.
-func AwaitWatchdogs() {}
+func AwaitWatchdogs(func()) {}
