@@ -25,7 +25,8 @@ func (r *Replica) Servers() ([]raft.Server, error) {
 }
 
 // Configured returns the servers in the configuration, with their configured
-// addresses.
+// addresses. It also drops the overrides that these have outdated. Every node calls it
+// periodically, as when it saves the list of members.
 func (r *Replica) Configured() ([]raft.Server, error) {
 	future := r.raft.GetConfiguration()
 	if err := future.Error(); err != nil {

@@ -24,7 +24,7 @@ func (c *reporter) checkDaemon(ctx context.Context, q wire.Question, daemons job
 	switch usesClaim := c.flags != nil && c.flags.existing != ""; {
 	case usesClaim, command == nil && err == nil:
 		var nest lifecycle.Nest
-		if inForeground := c.flags != nil; inForeground && daemons.Containers.Unstoppable != nil {
+		if inForeground := c.flags != nil; inForeground && !usesClaim && daemons.Containers.Unstoppable != nil {
 			nest = lifecycle.Nest{Client: c.session.Client, Outer: cmdutil.OuterConsumers()}
 		}
 		outerHoldsLicence, err := nest.HoldsLicence(ctx)

@@ -23,7 +23,7 @@ var allGPUs = lazyregexp.New(`(--gpus[ =]|nvidia.com/gpu=)all\b`)
 type call struct {
 	// verb is the subcommand, such as "run".
 	verb string
-	// container is the name that "run" gives its container, or the operand of "exec". It has the unknown if it may be computed.
+	// container is the name that "run" gives its container, or the operand of "exec". It contains parseCall's unknown if it may be computed.
 	container string
 	// starts is set if the call may start work in a container.
 	starts, isCompose bool

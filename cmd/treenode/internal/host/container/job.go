@@ -3,6 +3,7 @@ package container
 import (
 	"cmp"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -21,7 +22,7 @@ type Job struct {
 	// IsShuttingDown reports whether the machine is shutting down.
 	IsShuttingDown func() bool
 	// HoldsLicence is set if the claim, or that of an outer job, has a class for which IsLicence is true. Not even a script that
-	// succeeds may then leave a container behind. Other jobs save those calls of docker.
+	// succeeds may then leave a container behind. Other jobs skip the search after a success.
 	HoldsLicence bool
 }
 
@@ -44,7 +45,7 @@ func (j Job) Run(c process.Command, control process.Control, run runFunc) (proce
 	if command == nil {
 		result, err := j.runScript(c, control, run, &kill)
 		if j.HoldsLicence { // the containers of nested jobs may use it
-			process.AwaitWatchdogs(func() { j.Report("waiting for any containers of a nested job to end") })
+			process.AwaitWatchdogs(sync.OnceFunc(func() { j.Report("waiting for any containers of a nested job to end") }))
 		}
 		return result, err
 	}
@@ -105,12 +106,11 @@ func (j Job) runScript(c process.Command, control process.Control, run runFunc, 
 		return result, nil
 	}
 	kill.shorten(c.Grace)
+	// Any other error is ignored, because the user may have no access to Docker.
 	switch found, err := containers.states(); {
 	case len(found) > 0 || (err != nil && isWatched):
-		containers.stop(kill)
-		containers.disableRestarts()
-		containers.removeNetworks()
-	case err == nil: // after an error, the user may have no access to Docker
+		containers.stopAndCleanUp(kill)
+	case err == nil:
 		containers.removeNetworks()
 	}
 	return result, nil

@@ -67,7 +67,7 @@ func (g *group) list(label string) (string, error) {
 	return g.call("ps", "--all", "--filter", "label="+label, "--format", "{{.ID}} {{.State}}")
 }
 
-// ping returns an error unless the daemon responds, and lets the user list containers.
+// ping returns an error unless the daemon responds and lets the user list containers.
 func (g *group) ping() error {
 	_, err := g.list(g.labels[0])
 	return err
@@ -105,9 +105,9 @@ func (g *group) states() (map[string]string, error) {
 	return states, nil
 }
 
-// stop sends SIGTERM to the containers, and SIGKILL from the deadline on. It returns when all have ended, or after
+// stop sends SIGTERM to the containers, and SIGKILL from the deadline on. It returns true when all have ended, or false after
 // maxOutage without a response. It removes no container that has run, because such a container may hold the job's results.
-func (g *group) stop(kill *deadline) {
+func (g *group) stop(kill *deadline) bool {
 	sent, reported, stale := map[string]string{}, map[string]bool{}, map[string]bool{}
 	var killing time.Time // when SIGKILL became due
 	for responded := time.Now(); ; time.Sleep(pollInterval) {
@@ -118,9 +118,9 @@ func (g *group) stop(kill *deadline) {
 			continue
 		case err != nil:
 			g.report(fmt.Sprintf("warning: the job's container may still run, because Docker does not respond (%v). Its label is %s", err, strings.Join(g.labels, " or ")))
-			return
+			return false
 		case len(states) == 0:
-			return
+			return true
 		}
 		responded = time.Now()
 		signal := "SIGTERM"
@@ -152,6 +152,14 @@ func (g *group) stop(kill *deadline) {
 	}
 }
 
+// stopAndCleanUp is stop for the containers of a script. After an outage it makes no further call, which could only hang too.
+func (g *group) stopAndCleanUp(kill *deadline) {
+	if g.stop(kill) {
+		g.disableRestarts()
+		g.removeNetworks()
+	}
+}
+
 // finishRemoval removes a container with a stale state if it was started with --rm.
 func (g *group) finishRemoval(id string) {
 	out, err := g.call("inspect", "--format", "{{.HostConfig.AutoRemove}}", id)
@@ -166,7 +174,7 @@ func (g *group) finishRemoval(id string) {
 
 // disableRestarts removes the containers' restart policies. With "always", the daemon's next start would run them without a claim.
 func (g *group) disableRestarts() {
-	if states, _ := g.states(); len(states) > 0 { // stop has reported an outage
+	if states, _ := g.states(); len(states) > 0 { // stop has just listed them, so an error is unlikely
 		// The call fails for a container that is being removed, and in Podman 4, which has no daemon to restart one.
 		_, _ = g.call(append([]string{"update", "--restart", "no"}, slices.Sorted(maps.Keys(states))...)...)
 	}

@@ -106,10 +106,11 @@ func TestJobEndsOnlyAfterItsContainers(t *testing.T) {
 func TestJobKeepsItsGPUsWhileDockerIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		containers := group{docker: docker{args: []string{""}}, labels: []string{"treenode.claim=c"}, report: func(string) {}}
-		containers.stop(new(deadline))
-		if got := time.Since(began); got != maxOutage {
-			t.Errorf("got the end after %v, want %v", got, maxOutage)
+		reports := 0
+		containers := group{docker: docker{args: []string{""}}, labels: []string{"treenode.claim=c"}, report: func(string) { reports++ }}
+		containers.stopAndCleanUp(new(deadline))
+		if got := time.Since(began); got != maxOutage || reports != 1 {
+			t.Errorf("got the end after %v with %d warnings, want %v and one", got, reports, maxOutage)
 		}
 		if err := containers.ping(); err == nil {
 			t.Error("got no error before the start of a container, want one")

@@ -98,8 +98,6 @@ func (order watchOrder) stop() {
 	containers.stop(&kill)
 	if order.Project != "" { // a script can start further containers until its own SIGKILL
 		time.Sleep(time.Until(kill.at) + killMargin)
-		containers.stop(&kill)
-		containers.disableRestarts()
-		containers.removeNetworks()
+		containers.stopAndCleanUp(&kill)
 	}
 }
