@@ -95,8 +95,7 @@ func (order watchOrder) stop() {
 	var kill deadline
 	kill.shorten(order.Grace)
 	containers := group{docker: docker{args: order.Docker}, labels: order.Labels, project: order.Project, report: func(string) {}}
-	containers.stop(&kill)
-	if order.Project != "" { // a script can start further containers until its own SIGKILL
+	if containers.stop(&kill) && order.Project != "" { // a script can start further containers until its own SIGKILL
 		time.Sleep(time.Until(kill.at) + killMargin)
 		containers.stopAndCleanUp(&kill)
 	}
