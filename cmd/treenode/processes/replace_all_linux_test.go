@@ -122,6 +122,8 @@ func TestClientsSurviveTheReplacementOfAllNodes(t *testing.T) {
 	l.must("ann", "treenode login --status; treenode health; treenode provider show box", "box")
 	l.must("ann", fmt.Sprintf("! treenode status --timeout 1s --endpoint %s,%s,%s", l.address(1), l.address(2), l.address(3)), "none of 3 nodes")
 
+	// doctor reads the saved members, which a command writes in the background.
+	l.untilSuccess("aud", "treenode cluster status && grep -q "+l.address(6)+" aud/treenode/members-* && ! grep -q "+l.address(3)+" aud/treenode/members-*")
 	if out, _ := l.try("aud", "treenode doctor"); !strings.Contains(out, "answers, term") || strings.Contains(out, "--set-endpoints") {
 		t.Errorf("doctor with an old login: got\n%s\nwant it to reach the cluster, and no advice for the login", out)
 	}
