@@ -19,7 +19,7 @@ func EncodeGiveUp(at tree.Time, clusterID string) []byte {
 func (v *View) GivenUpFor() string { return v.givenUpFor }
 
 func (v *View) giveUp(clusterID string) {
-	if v.givenUpFor == "" && v.Tree.Rules() >= tree.RulesSecond && v.Tree.Empty() {
+	if v.givenUpFor == "" && v.Tree.Rules() >= tree.RulesTombstones && v.Tree.Empty() {
 		v.givenUpFor = clusterID
 	}
 }

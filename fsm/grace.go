@@ -16,7 +16,7 @@ import (
 // entries, so its idle time counts as an outage.
 //
 // No command's result depends on the grace period: it only determines when the leader proposes the end
-// of a hold. It is therefore not in digests. Before tree.RulesSixth it is not in snapshots either, so a
+// of a hold. It is therefore not in digests. Before tree.RulesHolders it is not in snapshots either, so a
 // node that starts from one taken during a grace period ends holds at their normal time.
 
 // In microseconds.

@@ -13,11 +13,11 @@ func TestIdleLimitNeedsLevelRecords(t *testing.T) {
 	if got := (&Command{Txn: txn}).Level(); got != LevelRecords {
 		t.Errorf("the command has the level %d, want %d", got, LevelRecords)
 	}
-	s, _, err := tree.New().WithRules(tree.RulesSeventh).Apply(start, txn, nil)
+	s, _, err := tree.New().WithRules(tree.RulesStoppingJobs).Apply(start, txn, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := (&View{Tree: s.WithRules(tree.RulesSixth)}).Level(); got != LevelRecords {
+	if got := (&View{Tree: s.WithRules(tree.RulesHolders)}).Level(); got != LevelRecords {
 		t.Errorf("an archive has the level %d, want %d", got, LevelRecords)
 	}
 }
@@ -26,7 +26,7 @@ func TestSnapshotKeepsIdleNoticeAndStop(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.seedState()
 	view := *j.m.View()
-	view.Tree = view.Tree.WithRules(tree.RulesSeventh)
+	view.Tree = view.Tree.WithRules(tree.RulesStoppingJobs)
 	hold, _ := view.Tree.HoldOf(uuid(102))
 	claim, _ := view.Tree.FindConsumer(uuid(102))
 	for _, op := range []tree.Op{

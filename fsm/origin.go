@@ -74,7 +74,7 @@ func (o *Origin) Size() int {
 // After its commands, a KindOrigins entry lists the distinct callers, since a batch usually has few.
 // Then follow, for each command, the caller's number (from 1, or 0 for none) and the request ID.
 //
-// A caller's bytes start with a form number. Before tree.RulesFifth the machine ignores them, so an
+// A caller's bytes start with a form number. Before tree.RulesExpiredClaims the machine ignores them, so an
 // unknown form only makes the origin unreadable. From then on it gives each transaction its caller, and
 // halts on an unknown form.
 

@@ -89,7 +89,7 @@ func TestOriginsWithClients(t *testing.T) {
 	}
 }
 
-// Before RulesFifth, origins affect neither the state, the results, nor the request table.
+// Before RulesExpiredClaims, origins affect neither the state, the results, nor the request table.
 func TestOriginsChangeNothing(t *testing.T) {
 	with, without := New(nil), New(nil)
 	commands := [][]byte{
@@ -113,7 +113,7 @@ func TestOriginsChangeNothing(t *testing.T) {
 	}
 }
 
-// Before RulesFifth, an unknown origin form affects only that origin. A malformed entry fails to decode.
+// Before RulesExpiredClaims, an unknown origin form affects only that origin. A malformed entry fails to decode.
 func TestUnreadableOrigins(t *testing.T) {
 	command := encoded(t, requestID(start, 1), txn(tree.CreateTrait{Trait: "CUSTOM_A"}))
 	later := EncodeOrigins(start, [][]byte{command}, []*Origin{{User: "somebody"}})
@@ -131,7 +131,7 @@ func TestUnreadableOrigins(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.level(LevelLab)
 	if _, err := j.m.Apply(j.m.View().Index+1, later); err == nil {
-		t.Error("under RulesFifth it was applied, want a halt")
+		t.Error("under RulesExpiredClaims it was applied, want a halt")
 	}
 	for what, bad := range map[string]*Entry{
 		"no origin of a command": {Kind: KindOrigins, At: start, Commands: [][]byte{command}},

@@ -62,7 +62,7 @@ func (q RequestFingerprint) Marker(id tree.UUID, choice []byte) []byte {
 func (cmd *Command) IsMarker() bool { return len(cmd.Txn.Ops) == 0 }
 
 // ForUser returns the view in which LookUpRequest, Executed and HasReceipt also find the requests of the given user. From
-// tree.RulesFifth on, a request ID belongs to the user in its command's origin.
+// tree.RulesExpiredClaims on, a request ID belongs to the user in its command's origin.
 func (v *View) ForUser(user string) *View {
 	if user == "" {
 		return v

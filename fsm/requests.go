@@ -17,7 +17,7 @@ const (
 	RequestWindow tree.Time = 3600 * 1e6
 	// maxClockSkew is how far ahead of log time an ID may be in checkWindow.
 	maxClockSkew tree.Time = 300 * 1e6
-	// maxCallerClockSkew is how far ahead of log time a version 7 ID may be from tree.RulesSecond on.
+	// maxCallerClockSkew is how far ahead of log time a version 7 ID may be from tree.RulesTombstones on.
 	// Its result is retained for that much longer.
 	maxCallerClockSkew tree.Time = 7 * 24 * 3600 * 1e6
 	// resultOverhead is the size of a stored result without its outcome, in bytes.
@@ -67,7 +67,7 @@ const (
 // find returns the stored result of a repeated ID, or a rejection of the ID, or neither if the command
 // should be executed. See the package documentation.
 func (v *View) find(id tree.UUID, fp fingerprint) (*storedResult, bool, *tree.Error) {
-	if v.Tree.Rules() < tree.RulesSecond {
+	if v.Tree.Rules() < tree.RulesTombstones {
 		return v.requests.find(id, fp, v.logTime)
 	}
 	table, check := &v.requests, (*requestTable).checkCallerID
@@ -83,7 +83,7 @@ func (v *View) find(id tree.UUID, fp fingerprint) (*storedResult, bool, *tree.Er
 
 // storeResult stores the result of an executed command, using w as a scratch buffer.
 func (v *View) storeResult(w *codec, a storedResult, r *Result) {
-	if v.Tree.Rules() < tree.RulesSecond {
+	if v.Tree.Rules() < tree.RulesTombstones {
 		a.outcome = encodeOutcome(w, &r.Effect, r.Refused)
 		v.requests.add(a, v.logTime)
 		return

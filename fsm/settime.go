@@ -12,7 +12,7 @@ import (
 // log's time by the error, together with the times recorded since the mark.
 //
 // A KindSetTime entry contains all that its result depends on. The marks only help the leader to write
-// one, so, like grace periods, they are not in digests, and in snapshots only from tree.RulesSixth on.
+// one, so, like grace periods, they are not in digests, and in snapshots only from tree.RulesHolders on.
 
 const (
 	// TimeTolerance is the largest difference from the clocks that is not worth an entry.
@@ -85,7 +85,7 @@ func (v *View) Uncertainty(c tree.Consumer) tree.Time {
 }
 
 // MayShiftFarBack reports whether the time has made a step of more than a few minutes that can still be
-// taken back. Before tree.RulesSixth, a node that starts from a snapshot of this view cannot do that.
+// taken back. Before tree.RulesHolders, a node that starts from a snapshot of this view cannot do that.
 func (v *View) MayShiftFarBack() bool {
 	return slices.ContainsFunc(v.resumes, func(r resume) bool { return r.step > maxGrace && v.logTime-r.at <= RequestWindow })
 }

@@ -53,12 +53,12 @@ func smallView(t testing.TB) *View {
 	return v
 }
 
-// smallViewSecondRules is a view with everything that tree.RulesSecond adds.
-func smallViewSecondRules(t testing.TB) *View {
+// smallViewWithTombstones is a view with everything that tree.RulesTombstones adds.
+func smallViewWithTombstones(t testing.TB) *View {
 	t.Helper()
 	v := smallView(t)
 	meta := v.Tree.Meta()
-	meta.Rules = tree.RulesSecond
+	meta.Rules = tree.RulesTombstones
 	b := tree.NewBuilder(meta, tree.RunInline)
 	for c := range v.Tree.ClassRecords() {
 		b.AddClass(c)
@@ -97,11 +97,11 @@ func smallViewWithNames(t testing.TB) *View {
 	return v
 }
 
-// smallViewWithCordons is smallViewWithNames with cordons and holds, under tree.RulesThird.
+// smallViewWithCordons is smallViewWithNames with cordons and holds, under tree.RulesFreshGenerations.
 func smallViewWithCordons(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithNames(t)
-	state, _, err := v.Tree.WithRules(tree.RulesThird).Apply(start+1, tree.Txn{Ops: []tree.Op{
+	state, _, err := v.Tree.WithRules(tree.RulesFreshGenerations).Apply(start+1, tree.Txn{Ops: []tree.Op{
 		tree.CordonProvider{Provider: tree.ByName("host"), Reason: "fan broken", By: "ann"}, tree.CordonProvider{Provider: tree.ByName("numa0")},
 		tree.Claim{Consumers: []tree.ConsumerClaim{claim(30, "numa0", "CUSTOM_GOLD", 4), claim(31, "numa0", "CUSTOM_GOLD", 4)}},
 		tree.SetHold{Consumer: uuid(30), Lease: 30}, tree.SetHold{Consumer: uuid(31), For: 3_600_000_000},
@@ -153,7 +153,7 @@ func smallViewWithPeople(t testing.TB) *View {
 	for c := range v.Tree.Consumers(tree.UUID{}) {
 		ops = append(ops, tree.SetDetails{Consumer: c.UUID(), Login: "eva", Host: "gpu-1", PID: 4242, Command: "python train.py"})
 	}
-	state, _, err := v.Tree.WithRules(tree.RulesFourth).Apply(start+4, tree.Txn{Ops: ops}, nil)
+	state, _, err := v.Tree.WithRules(tree.RulesLeaseWithEnd).Apply(start+4, tree.Txn{Ops: ops}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func smallViewWithJobs(t testing.TB) *View {
 		host, allocation = a.Provider, tree.AllocationOf{Provider: tree.ByUUID(a.Provider.UUID()), Class: a.Class, Amount: a.Amount}
 	}
 	job, short, gpu := uuid(900), uuid(901), tree.ByUUID(uuid(902))
-	state, _, err := v.Tree.WithRules(tree.RulesFifth).Apply(start+6, tree.Txn{Ops: []tree.Op{
+	state, _, err := v.Tree.WithRules(tree.RulesExpiredClaims).Apply(start+6, tree.Txn{Ops: []tree.Op{
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: job, Project: "ml", Allocations: []tree.AllocationOf{allocation}}}},
 		tree.SetHold{Consumer: job, Lease: 30}, tree.SetName{Of: tree.OfConsumer, UUID: job, Name: "job"},
 		tree.SetDetails{Consumer: job, Login: "eva", PID: 7},
@@ -214,7 +214,7 @@ func smallViewWithJobs(t testing.TB) *View {
 func smallViewWithGaps(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithJobs(t)
-	v.Tree = v.Tree.WithRules(tree.RulesSixth).AfterGap(start+6, start+9, true)
+	v.Tree = v.Tree.WithRules(tree.RulesHolders).AfterGap(start+6, start+9, true)
 	state, _, err := v.Tree.Apply(start+9, tree.Txn{Ops: []tree.Op{tree.SetLastSeen{Claims: []tree.LastSeen{{Consumer: uuid(901), At: start + 9}}}}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -237,7 +237,7 @@ func smallViewWithHolders(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithJobs(t)
 	expired, _ := v.Tree.ExpiredClaim(uuid(900))
-	state, _, err := v.Tree.WithRules(tree.RulesSixth).Apply(start+7, tree.Txn{Ops: []tree.Op{
+	state, _, err := v.Tree.WithRules(tree.RulesHolders).Apply(start+7, tree.Txn{Ops: []tree.Op{
 		tree.Claim{Consumers: []tree.ConsumerClaim{expired.ConsumerClaim}}, tree.SetHold{Consumer: expired.Consumer, Lease: 30},
 	}}, nil)
 	if err != nil || state.NumHolders() != 1 {
@@ -251,7 +251,7 @@ func smallViewWithHolders(t testing.TB) *View {
 func smallViewWithFields(t testing.TB) *View {
 	t.Helper()
 	v := smallViewWithRecords(t)
-	state, _, err := v.Tree.WithRules(tree.RulesEighth).Apply(start+9, tree.Txn{Ops: []tree.Op{
+	state, _, err := v.Tree.WithRules(tree.RulesJobFields).Apply(start+9, tree.Txn{Ops: []tree.Op{
 		tree.DismissJobs{Jobs: []tree.JobID{2}},
 		tree.SubmitJob{Job: tree.JobSpec{ID: 3, Fields: tree.JobFields("").With(200, "of a later version")}, RetryOf: 2},
 	}}, nil)
@@ -269,7 +269,7 @@ func smallViewWithRecords(t testing.TB) *View {
 	running := tree.JobSpec{
 		ID: tree.JobOf(uuid(900)), Project: "ml", User: "ann", Name: "sweep", Login: "eva", Host: "login-1", Command: "python", Wants: "PGPU=1", Log: "/1.log",
 	}
-	state, _, err := v.Tree.WithRules(tree.RulesSeventh).Apply(start+8, tree.Txn{Ops: []tree.Op{
+	state, _, err := v.Tree.WithRules(tree.RulesStoppingJobs).Apply(start+8, tree.Txn{Ops: []tree.Op{
 		tree.SubmitJob{Job: tree.JobSpec{ID: 1, After: "prepare", MaxRunning: 8}},
 		tree.EndJob{
 			Job: tree.JobSpec{ID: 2}, Consumer: tree.UUID{3: 2}, Machine: "gpu-2", State: tree.JobFailed, ExitCode: 137, Reason: "no memory", Waited: 3, Ran: 2, Ago: 1,

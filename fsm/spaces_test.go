@@ -43,7 +43,7 @@ func smallViewWithSpaces(t testing.TB) *View {
 	}
 	overlapping := apply(v.Tree, tree.CreateProvider{UUID: uuid(918), Name: "twin"},
 		tree.SetInventories{Provider: tree.ByName("twin"), Inventories: []tree.InventoryOf{numbered(t, "CUSTOM_V6", "2001:db8::5")}})
-	raised, _ := overlapping.RaiseRules(start+11, tree.RulesTenth)
+	raised, _ := overlapping.RaiseRules(start+11, tree.RulesSpaces)
 	v.Tree = apply(raised, tree.CreateResourceClass{Class: "CUSTOM_MAC"}, tree.CreateProvider{UUID: uuid(919), Name: "fra"},
 		tree.SetInventories{Provider: tree.ByName("fra"), Inventories: inventoriesWithSpaces(t)}, claimOfMAC(t, "fra"))
 	return v

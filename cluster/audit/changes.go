@@ -33,9 +33,9 @@ const valueOverhead = 100
 // MoreChanges counts the rest.
 //
 // All members write the same values: none does until the log has activated
-// tree.RulesSecond, and by then all support it.
+// tree.RulesTombstones, and by then all support it.
 func (r *Record) addChanges(t *tree.Touched) {
-	if t == nil || t.Rules() < tree.RulesSecond {
+	if t == nil || t.Rules() < tree.RulesTombstones {
 		return
 	}
 	if r.appendChanges(t, maxChangeBytes, func(tree.Change) bool { return true }) == 0 {

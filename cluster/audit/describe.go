@@ -150,7 +150,7 @@ func (r *Record) addTargets(op tree.Op) {
 // addReleasedRecords adds the expired leases that a command has released, because removing their user does not
 // name them, and changes none of their values. Members of earlier versions would write another line.
 func (r *Record) addReleasedRecords(t *tree.Touched) {
-	if t == nil || t.Rules() < tree.RulesSixth || !slices.Contains(r.Ops, tree.RemoveUser{}.Kind()) {
+	if t == nil || t.Rules() < tree.RulesHolders || !slices.Contains(r.Ops, tree.RemoveUser{}.Kind()) {
 		return
 	}
 	for _, expired := range t.ReleasedExpired() {

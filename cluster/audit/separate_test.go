@@ -18,7 +18,7 @@ func TestRaiseRecordsThePoolsThatItSeparates(t *testing.T) {
 	pools := []tree.PopulateProvider{{NewUUID: tree.UUID{1}, Name: "lon", Inventories: inventories}, {NewUUID: tree.UUID{2}, Name: "ams", Inventories: inventories}}
 	raise := func(pools []tree.PopulateProvider) []Record {
 		view := *fsm.New(nil).View()
-		if view.Tree, _, err = view.Tree.WithRules(tree.RulesNinth).Apply(1e15, tree.Txn{Ops: []tree.Op{tree.Populate{Providers: pools}}}, nil); err != nil {
+		if view.Tree, _, err = view.Tree.WithRules(tree.RulesIDs).Apply(1e15, tree.Txn{Ops: []tree.Op{tree.Populate{Providers: pools}}}, nil); err != nil {
 			t.Fatal(err)
 		}
 		e := Entry{Index: 1, Term: 1, Data: fsm.EncodeLevel(1e15, fsm.LevelSpaces, [16]byte{})}

@@ -1,6 +1,6 @@
 package tree
 
-// AdoptClaims gives claims without a user to the user who made them. Before RulesFifth, the state did not
+// AdoptClaims gives claims without a user to the user who made them. Before RulesExpiredClaims, the state did not
 // record which operator made a claim. The claims keep their details, holds and fences, and no limit applies.
 // An ExpiredClaim is adopted too. Other consumers are skipped.
 type AdoptClaims struct {

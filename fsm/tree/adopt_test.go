@@ -5,7 +5,7 @@ import "testing"
 // ownerlessJob returns a state with a job that has no user.
 func ownerlessJob(t *testing.T) *State {
 	t.Helper()
-	return mustApply(t, sample(t).WithRules(RulesSixth),
+	return mustApply(t, sample(t).WithRules(RulesHolders),
 		Claim{[]ConsumerClaim{{Consumer: job, Allocations: []AllocationOf{alloc("numa1", "VCPU", 2)}}}},
 		SetHold{job, 3600 * second, 30}, SetDetails{Consumer: job, Login: "eva"})
 }
@@ -32,7 +32,7 @@ func TestAdoptionOfAnExpiredClaim(t *testing.T) {
 }
 
 func TestDefaultLimitsSpareOperators(t *testing.T) {
-	s := mustApply(t, sample(t).WithRules(RulesSixth), addUser("batch", "scheduler", 1), SetUserLimit{EveryUser, "VCPU", 1})
+	s := mustApply(t, sample(t).WithRules(RulesHolders), addUser("batch", "scheduler", 1), SetUserLimit{EveryUser, "VCPU", 1})
 	limited := func(ops ...Op) bool {
 		t.Helper()
 		next := mustApply(t, s, ops...)
@@ -64,10 +64,10 @@ func TestRemovedUserResumesOnlyAJobThatMayRun(t *testing.T) {
 		reports []Op
 		want    Code
 	}{
-		"no report":         {RulesSixth, nil, 0},
-		"gone":              {RulesSixth, []Op{gone}, CodeTokenRevoked},
-		"seen after all":    {RulesSixth, []Op{gone, running}, 0},
-		"gone, under fifth": {RulesFifth, []Op{gone}, 0},
+		"no report":         {RulesHolders, nil, 0},
+		"gone":              {RulesHolders, []Op{gone}, CodeTokenRevoked},
+		"seen after all":    {RulesHolders, []Op{gone, running}, 0},
+		"gone, under fifth": {RulesExpiredClaims, []Op{gone}, 0},
 	} {
 		s := applyAt(t, expiredJob(t).WithRules(c.rules), now+settleAfter, append(c.reports, user, RemoveUser{Name: "u"})...)
 		caller := &Caller{User: "u", Project: "lab", Action: WriteOwnJobs, Token: user.Hash, Roles: user.Roles}

@@ -13,11 +13,11 @@ func TestHolderGetsItsIDsBackFromACordonedPool(t *testing.T) {
 		claim      Op
 		allowed    bool
 	}{
-		"its ids":            {RulesTenth, asHolder, claimOp(1, fromPool(2, 5, 3)), true},
-		"a further id":       {RulesTenth, asHolder, claimOp(1, fromPool(2, 5)), false},
-		"a counted resource": {RulesTenth, asHolder, claimOp(1, fromPool(1, 5), seat), false},
-		"a new claim":        {RulesTenth, nil, claimOp(1, fromPool(1, 5)), false},
-		"older rules":        {RulesNinth, asHolder, claimOp(1, fromPool(1, 5)), false},
+		"its ids":            {RulesSpaces, asHolder, claimOp(1, fromPool(2, 5, 3)), true},
+		"a further id":       {RulesSpaces, asHolder, claimOp(1, fromPool(2, 5)), false},
+		"a counted resource": {RulesSpaces, asHolder, claimOp(1, fromPool(1, 5), seat), false},
+		"a new claim":        {RulesSpaces, nil, claimOp(1, fromPool(1, 5)), false},
+		"older rules":        {RulesIDs, asHolder, claimOp(1, fromPool(1, 5)), false},
 	} {
 		caller := &Caller{User: "user", Project: "project", Action: WriteOwnClaims}
 		_, _, err := s.WithRules(c.rules).Apply(now, Txn{Caller: caller, Preconditions: c.conditions, Ops: []Op{c.claim, lease(1, 30)}}, nil)

@@ -11,7 +11,7 @@ var job = testUUID(absent)
 // began a minute earlier, and has an end.
 func expiredJob(t *testing.T) *State {
 	t.Helper()
-	s := applyAt(t, sample(t).WithRules(RulesFifth), now-60*second,
+	s := applyAt(t, sample(t).WithRules(RulesExpiredClaims), now-60*second,
 		Claim{[]ConsumerClaim{{Consumer: job, Project: "p", User: "u", Allocations: []AllocationOf{alloc("numa1", "VCPU", 2)}}}},
 		SetHold{job, 3600 * second, 30}, SetName{OfConsumer, job, "train"}, SetDetails{Consumer: job, Login: "eva", PID: 7})
 	return mustApply(t, s, EndHolds{[]EndedHold{{job, s.Revision()}}})
@@ -128,7 +128,7 @@ func TestReportsOfUnclaimedUse(t *testing.T) {
 	}
 }
 
-// A job from before RulesFifth has only this to tell that its record was released.
+// A job from before RulesExpiredClaims has only this to tell that its record was released.
 func TestRemovalOfUserReportsReleasedRecords(t *testing.T) {
 	s := mustApply(t, expiredJob(t), addUser("u", "user", 1))
 	equal(t, "records after a release that follows the removal", mustApply(t, s, RemoveUser{Name: "u"}, RemoveUser{"u", true}).NumExpiredClaims(), 0)

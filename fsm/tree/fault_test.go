@@ -106,13 +106,13 @@ var faultCases = []struct {
 func sampleFor(t *testing.T, ops []Op) *State {
 	t.Helper()
 	if _, stops := ops[len(ops)-1].(StopIdle); stops {
-		return sample(t).WithRules(RulesSeventh)
+		return sample(t).WithRules(RulesStoppingJobs)
 	}
 	if _, handsOver := ops[len(ops)-1].(HandOver); handsOver {
-		return sample(t).WithRules(RulesSixth)
+		return sample(t).WithRules(RulesHolders)
 	}
 	if _, resumes := ops[len(ops)-1].(Resume); resumes {
-		return sample(t).WithRules(RulesFifth)
+		return sample(t).WithRules(RulesExpiredClaims)
 	}
 	return sample(t)
 }

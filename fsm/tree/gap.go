@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// From RulesSixth on, the state remembers the recent gaps in the log's time. While a job may use a GPU, the
+// From RulesHolders on, the state remembers the recent gaps in the log's time. While a job may use a GPU, the
 // leader writes often enough that every gap is an outage; see State.HasGPUJobs. The gaps let GPU time leave
 // out an outage from which a job did not return, and the part of one that was only a wrong clock.
 //
@@ -36,7 +36,7 @@ type gap struct {
 // all voters have restarted in between. It returns s if that is not worth recording.
 func (s *State) AfterGap(from, until Time, restart bool) *State {
 	long := until-from >= minGap
-	if (!long && !restart) || s.rules < RulesSixth || s.gpuTimes.len() == 0 {
+	if (!long && !restart) || s.rules < RulesHolders || s.gpuTimes.len() == 0 {
 		return s
 	}
 	gaps := slices.DeleteFunc(slices.Clone(s.gaps), func(g gap) bool { return from-g.until > maxGapAge })
@@ -51,9 +51,9 @@ func (s *State) AfterGap(from, until Time, restart bool) *State {
 }
 
 // HasGPUJobs reports whether a job may be using a GPU: on a leased claim, or without its claim. The leader
-// must then write an entry at least every 30 seconds. It is false before RulesSixth.
+// must then write an entry at least every 30 seconds. It is false before RulesHolders.
 func (s *State) HasGPUJobs() bool {
-	if s.rules < RulesSixth {
+	if s.rules < RulesHolders {
 		return false
 	}
 	for id, h := range s.Holds(UUID{}) {
@@ -97,7 +97,7 @@ func (s Shift) shiftGPUTimes(d *draft) {
 		wrong = &d.base.gaps[i]
 	}
 	d.gpuTimes = s.shiftedGPUTimes(d.gpuTimes, wrong)
-	if d.rules >= RulesSixth {
+	if d.rules >= RulesHolders {
 		d.backdateGPUTimes()
 	}
 	d.gaps = slices.Clone(d.gaps)
@@ -198,7 +198,7 @@ func (b *Builder) AddGap(r GapRecord) {
 }
 
 func (s *State) checkGaps() error {
-	if n := len(s.gaps); n > maxGaps || (n > 0 && s.rules < RulesSixth) {
+	if n := len(s.gaps); n > maxGaps || (n > 0 && s.rules < RulesHolders) {
 		return fmt.Errorf("the state has %d gaps, more than its rules allow", n)
 	}
 	return nil

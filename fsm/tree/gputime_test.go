@@ -34,7 +34,7 @@ func wantGPUHours(t *testing.T, s *State, user string, at Time, want float64) {
 func heldFor(hours float64) float64 { return 168 / math.Ln2 * -math.Expm1(-math.Ln2*hours/168) }
 
 func TestGPUTimeGrowsAndIsHalvedEachWeek(t *testing.T) {
-	s := applyAt(t, gpuPool(t, RulesFifth), hourMicros, claimGPUs(10, "ann", 2), claimGPUs(11, "", 1), claimGPUs(12, "", 2), claimOp(13, alloc("pool", "VCPU", 1)))
+	s := applyAt(t, gpuPool(t, RulesExpiredClaims), hourMicros, claimGPUs(10, "ann", 2), claimGPUs(11, "", 1), claimGPUs(12, "", 2), claimOp(13, alloc("pool", "VCPU", 1)))
 	wantGPUHours(t, s, "ann", hourMicros+second, 2*heldFor(1.0/3600))
 	wantGPUHours(t, s, "ann", 11*hourMicros, 2*heldFor(10))
 	wantGPUHours(t, s, "", 11*hourMicros, 3*heldFor(10))
@@ -51,21 +51,21 @@ func TestGPUTimeGrowsAndIsHalvedEachWeek(t *testing.T) {
 }
 
 func TestGPUTimeDoesNotOverflow(t *testing.T) {
-	s := applyAt(t, gpuPool(t, RulesFifth), 1, claimGPUs(10, "ann", 1<<29))
+	s := applyAt(t, gpuPool(t, RulesExpiredClaims), 1, claimGPUs(10, "ann", 1<<29))
 	s = applyAt(t, s, 1000*weekMicros, claimGPUs(11, "ann", 1<<29))
 	wantGPUHours(t, s, "ann", 2000*weekMicros, maxCountedGPUs*168/math.Ln2)
 }
 
 func TestGPUTimeCountsClaimsFromBeforeTheUpgrade(t *testing.T) {
-	s := applyAt(t, gpuPool(t, RulesFourth), hourMicros, claimGPUs(11, "ann", 1))
+	s := applyAt(t, gpuPool(t, RulesLeaseWithEnd), hourMicros, claimGPUs(11, "ann", 1))
 	s = applyAt(t, s, 5*hourMicros, claimGPUs(10, "ann", 2))
 	wantGPUHours(t, s, "ann", 9*hourMicros, 0)
-	wantGPUHours(t, s.WithRules(RulesFifth), "ann", 9*hourMicros, heldFor(8)+2*heldFor(4))
+	wantGPUHours(t, s.WithRules(RulesExpiredClaims), "ann", 9*hourMicros, heldFor(8)+2*heldFor(4))
 	wantGPUHours(t, s, "ann", 9*hourMicros, 0)
 }
 
 func TestGPUTimeSurvivesRestoreAndCorrectedClock(t *testing.T) {
-	s := applyAt(t, gpuPool(t, RulesFifth), 100*weekMicros, claimGPUs(10, "ann", 1))
+	s := applyAt(t, gpuPool(t, RulesExpiredClaims), 100*weekMicros, claimGPUs(10, "ann", 1))
 	s = applyAt(t, s, 100*weekMicros+hourMicros, Release{[]UUID{testUUID(10)}})
 	s, err := s.Renumbered(s.Revision()+1000, func(_ string, g Generation) uint64 { return g.Generation })
 	if err != nil {
@@ -79,7 +79,7 @@ func TestGPUTimeSurvivesRestoreAndCorrectedClock(t *testing.T) {
 }
 
 func TestGPUTimesOfLightUsersAreForgotten(t *testing.T) {
-	tables := gpuPool(t, RulesFifth).tables
+	tables := gpuPool(t, RulesExpiredClaims).tables
 	tables.addGPUs("holder", 1, 1)
 	tables.addGPUs("heavy", 100, 1)
 	tables.addGPUs("heavy", -100, second)
@@ -96,7 +96,7 @@ func TestGPUTimesOfLightUsersAreForgotten(t *testing.T) {
 }
 
 func TestDeclaredEnd(t *testing.T) {
-	s := applyAt(t, gpuPool(t, RulesFifth), second, claimGPUs(10, "ann", 1),
+	s := applyAt(t, gpuPool(t, RulesExpiredClaims), second, claimGPUs(10, "ann", 1),
 		SetHold{testUUID(10), 60 * second, 30}, SetHoldTerms{testUUID(10), HoldTerms{Grace: 10, Backfill: true}})
 	end := func() Time {
 		c, _ := s.FindConsumer(testUUID(10))
@@ -117,7 +117,7 @@ func TestDeclaredEnd(t *testing.T) {
 
 func TestBackfilledLeaseIsOverdue(t *testing.T) {
 	for _, backfill := range []bool{false, true} {
-		s := applyAt(t, gpuPool(t, RulesFifth), second, claimGPUs(10, "ann", 1),
+		s := applyAt(t, gpuPool(t, RulesExpiredClaims), second, claimGPUs(10, "ann", 1),
 			SetHold{testUUID(10), 59 * second, 30}, SetHoldTerms{testUUID(10), HoldTerms{Grace: 10, Backfill: backfill}})
 		hold, _ := s.HoldOf(testUUID(10))
 		equal(t, "overdue after the grace period, a lease and a minute", s.Overdue(testUUID(10), hold, 160*second), false)
@@ -128,7 +128,7 @@ func TestBackfilledLeaseIsOverdue(t *testing.T) {
 // leaseGPU gives ann a GPU with a lease, for the job with the process ID 7.
 func leaseGPU(t *testing.T, at Time) *State {
 	t.Helper()
-	return applyAt(t, gpuPool(t, RulesSixth), at, claimGPUs(10, "ann", 1), lease(10, 30),
+	return applyAt(t, gpuPool(t, RulesHolders), at, claimGPUs(10, "ann", 1), lease(10, 30),
 		SetDetails{Consumer: testUUID(10), PID: 7})
 }
 
@@ -283,5 +283,5 @@ func TestGapsAreLimited(t *testing.T) {
 	equal(t, "gaps", len(s.gaps), maxGaps)
 	equal(t, "the restart is kept", s.gaps[0].restart, true)
 	equal(t, "gaps after a week", len(s.AfterGap(weekMicros, 2*weekMicros, false).gaps), 1)
-	equal(t, "gaps under older rules", len(applyAt(t, gpuPool(t, RulesFifth), 1, claimGPUs(10, "ann", 1)).AfterGap(1, 2, true).gaps), 0)
+	equal(t, "gaps under older rules", len(applyAt(t, gpuPool(t, RulesExpiredClaims), 1, claimGPUs(10, "ann", 1)).AfterGap(1, 2, true).gaps), 0)
 }

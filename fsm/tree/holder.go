@@ -7,7 +7,7 @@ import (
 )
 
 // A consumer's UUID can be used again, and its fence changes with each resumption or rewrite. So neither tells
-// whether a claim is still the one that a client made. From RulesSixth on, a claim that is made with a lease has
+// whether a claim is still the one that a client made. From RulesHolders on, a claim that is made with a lease has
 // a holder: a number that stays until the claim is released or handed over, and outlasts an expiry. It is the
 // revision at which the claim was made, unless the transaction has the precondition ConsumerHolder.
 //
@@ -42,7 +42,7 @@ func (b *Batch) evaluateHolder(c *Precondition) (Conflict, bool) {
 
 // assignHolder gives a new leased claim its holder.
 func (d *draft) assignHolder(consumer UUID) error {
-	if d.rules < RulesSixth {
+	if d.rules < RulesHolders {
 		return nil
 	}
 	for _, p := range d.preconditions {
@@ -133,7 +133,7 @@ func (b *Builder) AddHolder(r HolderRecord) {
 
 func (s *State) checkHolders() error {
 	for r := range s.HolderRecords() {
-		if r.Holder == 0 || !s.known(r.Consumer) || s.rules < RulesSixth {
+		if r.Holder == 0 || !s.known(r.Consumer) || s.rules < RulesHolders {
 			return fmt.Errorf("consumer %s has an invalid holder %d", r.Consumer, r.Holder)
 		}
 	}

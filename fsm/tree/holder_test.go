@@ -15,8 +15,8 @@ func expire(t *testing.T, s *State) *State {
 }
 
 func TestHolderLastsUntilRelease(t *testing.T) {
-	equal(t, "the holder before RulesSixth", mustApply(t, sample(t).WithRules(RulesFifth), leasedJob()...).HolderOf(job), 0)
-	s := mustApply(t, sample(t).WithRules(RulesSixth), leasedJob()...)
+	equal(t, "the holder before RulesHolders", mustApply(t, sample(t).WithRules(RulesExpiredClaims), leasedJob()...).HolderOf(job), 0)
+	s := mustApply(t, sample(t).WithRules(RulesHolders), leasedJob()...)
 	holder := s.Revision()
 	restored, err := s.Renumbered(s.Revision()+100, func(_ string, g Generation) uint64 { return g.Generation })
 	if err != nil {
@@ -39,7 +39,7 @@ func TestHolderLastsUntilRelease(t *testing.T) {
 }
 
 func TestConsumerHolder(t *testing.T) {
-	first := mustApply(t, sample(t).WithRules(RulesSixth), leasedJob()...)
+	first := mustApply(t, sample(t).WithRules(RulesHolders), leasedJob()...)
 	holder, release := first.HolderOf(job), Release{[]UUID{job}}
 	released := mustApply(t, first, release)
 	successor := mustApply(t, released, leasedJob()...)
@@ -71,7 +71,7 @@ func TestConsumerHolder(t *testing.T) {
 }
 
 func TestHandOverSucceedsOnce(t *testing.T) {
-	live := mustApply(t, sample(t).WithRules(RulesSixth), leasedJob()...)
+	live := mustApply(t, sample(t).WithRules(RulesHolders), leasedJob()...)
 	from := live.HolderOf(job)
 	for _, s := range []*State{live, expire(t, live)} {
 		s = mustApply(t, s, HandOver{job, from, 100})

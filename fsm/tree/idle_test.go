@@ -70,7 +70,7 @@ func TestIdleLimitIsChecked(t *testing.T) {
 		seconds int64
 		ok      bool
 	}{
-		"15 minutes": {RulesSeventh, 900, true}, "less": {RulesSeventh, 899, false}, "as an earlier release": {RulesSixth, 900, false},
+		"15 minutes": {RulesStoppingJobs, 900, true}, "less": {RulesStoppingJobs, 899, false}, "as an earlier release": {RulesHolders, 900, false},
 	} {
 		_, _, err := sample(t).WithRules(c.rules).Apply(now, Txn{Ops: []Op{SetUserLimit{"ann", IdleClass, c.seconds}}}, nil)
 		if (err == nil) != c.ok {

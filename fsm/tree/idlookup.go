@@ -32,7 +32,7 @@ func (t *tables) inventoriesListing(class string, id idset.ID) (all []pair) {
 		return nil
 	}
 	isWanted := func(c uint32) bool { return class == "" || c == number }
-	if id.IsNumber() || t.rules < RulesTenth { // the index may lack it
+	if id.IsNumber() || t.rules < RulesSpaces { // the index may lack it
 		t.nextIDs.ascend(0, func(inventory pair, _ idset.ID) bool {
 			if isWanted(inventory.second()) && t.record(inventory.first()).rangesOf(inventory.second()).Has(id) {
 				all = append(all, inventory)

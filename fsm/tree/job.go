@@ -87,7 +87,7 @@ type JobSpec struct {
 	// After and MaxRunning tell people what the job waits for before it enters the queue. The store does not enforce them.
 	After      string
 	MaxRunning uint32
-	// Fields has the descriptive fields that were added later. It needs RulesEighth.
+	// Fields has the descriptive fields that were added later. It needs RulesJobFields.
 	Fields JobFields
 }
 
@@ -256,10 +256,10 @@ func (d *draft) putEndedJob(j Job) error {
 }
 
 // jobToDrop finds the person with the most ended records, and returns that person's job that ended first. So one person's
-// sweep does not remove the record of another person's failure. Before RulesEighth, it returns the job that ended first,
+// sweep does not remove the record of another person's failure. Before RulesJobFields, it returns the job that ended first,
 // regardless of its owner.
 func (d *draft) jobToDrop() (first JobID) {
-	if d.rules < RulesEighth {
+	if d.rules < RulesJobFields {
 		d.endedJobs.ascend(0, func(_ uint64, id JobID) bool {
 			first = id
 			return false

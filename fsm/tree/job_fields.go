@@ -9,7 +9,7 @@ import (
 // JobField is the number of a descriptive field of a job, from 1 to 255. A number is never reused.
 type JobField uint8
 
-// The fields that the store itself fills in, from RulesEighth on. A field that only describes a job needs no new format
+// The fields that the store itself fills in, from RulesJobFields on. A field that only describes a job needs no new format
 // level, and no constant here: nodes keep and show the fields that they do not know.
 const (
 	// FieldGPUs has the names of the providers of the job's GPUs, with commas between them.
@@ -102,7 +102,7 @@ func (f JobFields) check(path string) *Error {
 
 // updateFields sets the given fields in the record of a job that starts or ends with a claim, and names the claim's GPUs.
 func (d *draft) updateFields(j *Job, given JobFields, consumer UUID) *Error {
-	if d.rules < RulesEighth {
+	if d.rules < RulesJobFields {
 		return nil
 	}
 	if e := given.check("job.fields"); e != nil {

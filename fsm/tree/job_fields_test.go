@@ -16,7 +16,7 @@ func TestJobFieldsHaveOneEncoding(t *testing.T) {
 
 func TestInvalidJobFields(t *testing.T) {
 	var none JobFields
-	s, long := waitingJob(t).WithRules(RulesEighth), strings.Repeat("x", maxJobTextBytes)
+	s, long := waitingJob(t).WithRules(RulesJobFields), strings.Repeat("x", maxJobTextBytes)
 	for name, fields := range map[string]JobFields{
 		"the number 0": "\x00\x00\x01x", "a number twice": "\x03\x00\x01x\x03\x00\x01x", "an empty text": "\x03\x00\x00", "a truncated text": "\x03\x00\x02x",
 		"a truncated header": "\x03\x00", "a NUL": none.With(3, "\x00"), "a long text": none.With(3, long+"x"), "too many bytes": none.With(3, long).With(4, long),
@@ -33,12 +33,12 @@ func TestRecordKeepsUnknownFields(t *testing.T) {
 	submit.Job.Fields = train.Fields.With(7, "submitted").With(8, "submitted")
 	start.Job.Fields = train.Fields.With(8, "started")
 	end.Job.Fields = train.Fields.With(9, "ended")
-	j, _ := mustApply(t, sample(t).WithRules(RulesEighth), append(leasedJob(), submit, start, end)...).Job(train.ID)
+	j, _ := mustApply(t, sample(t).WithRules(RulesJobFields), append(leasedJob(), submit, start, end)...).Job(train.ID)
 	equal(t, "the fields", maps.Collect(j.Fields.All()), map[JobField]string{7: "submitted", 8: "started", 9: "ended"})
 }
 
 func TestRecordNamesItsGPUs(t *testing.T) {
-	claimed := mustApply(t, sample(t).WithRules(RulesEighth), create(9, "card", "numa1"), setInventories("card", inv(gpuClassName, 2)),
+	claimed := mustApply(t, sample(t).WithRules(RulesJobFields), create(9, "card", "numa1"), setInventories("card", inv(gpuClassName, 2)),
 		claimOp(absent, alloc("card", gpuClassName, 1), alloc("numa1", "VCPU", 1)), lease(absent, 30))
 	for name, c := range map[string]struct {
 		s    *State
@@ -48,7 +48,7 @@ func TestRecordNamesItsGPUs(t *testing.T) {
 		"after its release":               {mustApply(t, claimed, startTrain, Release{[]UUID{job}}), "card"},
 		"at the end of a run":             {mustApply(t, claimed, endTrain(JobDone)), "card"},
 		"at an end after the lease's end": {mustApply(t, expire(t, claimed), endTrain(JobDone)), "card"},
-		"under the older rules":           {mustApply(t, claimed.WithRules(RulesSeventh), startTrain), ""},
+		"under the older rules":           {mustApply(t, claimed.WithRules(RulesStoppingJobs), startTrain), ""},
 	} {
 		j, _ := c.s.Job(train.ID)
 		equal(t, "the GPUs "+name, j.Fields.Get(FieldGPUs), c.want)
@@ -62,7 +62,7 @@ func TestMissingRecordOfRetryMarksTheOldJob(t *testing.T) {
 	claim.Consumers[0].Consumer = consumer
 	for user, want := range map[string]JobID{train.User: 2, "other": 0} {
 		failure := EndJob{Job: JobSpec{ID: 1, Project: train.Project, User: user}, State: JobFailed, ExitCode: 1}
-		restored := mustApply(t, sample(t).WithRules(RulesEighth), claim, SetHold{Consumer: consumer, Lease: 30}, failure)
+		restored := mustApply(t, sample(t).WithRules(RulesJobFields), claim, SetHold{Consumer: consumer, Lease: 30}, failure)
 		for _, op := range []Op{StartJob{retry, consumer, "host"}, EndJob{Job: retry, Consumer: consumer, Machine: "host", State: JobDone}} {
 			old, _ := mustApply(t, restored, op).Job(1)
 			equal(t, "after "+op.Kind()+", the retry of the job of "+user, old.RetriedAs, want)
@@ -71,7 +71,7 @@ func TestMissingRecordOfRetryMarksTheOldJob(t *testing.T) {
 }
 
 func TestJobThatSucceedsBeforeItLearnsOfItsCancellationIsDone(t *testing.T) {
-	marked, release := mustApply(t, waitingJob(t).WithRules(RulesEighth), startTrain, cancelTrain), Release{[]UUID{job}}
+	marked, release := mustApply(t, waitingJob(t).WithRules(RulesJobFields), startTrain, cancelTrain), Release{[]UUID{job}}
 	equal(t, "after a success", outcome(mustApply(t, marked, endTrain(JobDone), release)), "done")
 	equal(t, "after a failure", outcome(mustApply(t, marked, endTrain(JobFailed), release)), "canceled, canceled by ann")
 }
@@ -81,7 +81,7 @@ func TestOldestRecordOfPersonWithMostEndedJobsIsDropped(t *testing.T) {
 	for id := JobID(maxEndedJobs); id > 1; id-- {
 		ops = append(ops, EndJob{Job: JobSpec{ID: id, User: "bob"}, State: JobCanceled})
 	}
-	s := mustApply(t, New().WithRules(RulesEighth), append(ops,
+	s := mustApply(t, New().WithRules(RulesJobFields), append(ops,
 		EndJob{Job: JobSpec{ID: maxEndedJobs + 1, User: "bob"}, State: JobCanceled}, EndJob{Job: JobSpec{ID: maxEndedJobs + 2, User: "ann"}, State: JobCanceled})...)
 	for id, want := range map[JobID]bool{1: true, maxEndedJobs: false, maxEndedJobs - 1: false, maxEndedJobs - 2: true, maxEndedJobs + 2: true} {
 		_, kept := s.Job(id)
@@ -90,8 +90,8 @@ func TestOldestRecordOfPersonWithMostEndedJobsIsDropped(t *testing.T) {
 }
 
 func TestDismissJobs(t *testing.T) {
-	waiting, dismiss := waitingJob(t).WithRules(RulesEighth), DismissJobs{Jobs: []JobID{train.ID, 1}}
-	unrecorded, dismissRun := mustApply(t, sample(t).WithRules(RulesEighth), leasedJob()...), DismissJobs{Unrecorded: []StartJob{startTrain}}
+	waiting, dismiss := waitingJob(t).WithRules(RulesJobFields), DismissJobs{Jobs: []JobID{train.ID, 1}}
+	unrecorded, dismissRun := mustApply(t, sample(t).WithRules(RulesJobFields), leasedJob()...), DismissJobs{Unrecorded: []StartJob{startTrain}}
 	for name, c := range map[string]struct {
 		s    *State
 		want bool
@@ -144,7 +144,7 @@ func TestJobToDropDoesNotDependOnNames(t *testing.T) {
 			spec.ID = JobID(len(c.ended) - i) //nolint:gosec // small numbers
 			ops = append(ops, EndJob{Job: spec, State: JobCanceled})
 		}
-		d := draft{tables: &mustApply(t, New().WithRules(RulesEighth), ops...).tables}
+		d := draft{tables: &mustApply(t, New().WithRules(RulesJobFields), ops...).tables}
 		equal(t, "the job to drop with "+name, d.jobToDrop(), c.want)
 	}
 }
@@ -154,7 +154,7 @@ func TestSecondUnrecordedRetryKeepsItsOutcome(t *testing.T) {
 	end := func(id JobID, retryOf string) Op {
 		return EndJob{Job: JobSpec{ID: id, Fields: train.Fields.With(FieldRetryOf, retryOf)}, State: JobCanceled}
 	}
-	s := mustApply(t, New().WithRules(RulesEighth), end(1, ""), end(2, "00000001"), end(3, "00000001"), end(4, "00000009"))
+	s := mustApply(t, New().WithRules(RulesJobFields), end(1, ""), end(2, "00000001"), end(3, "00000001"), end(4, "00000009"))
 	old, _ := s.Job(1)
 	equal(t, "the retry", old.RetriedAs, 2)
 	equal(t, "totals", s.JobTotals(), JobTotals{JobCanceled: 4})

@@ -47,7 +47,7 @@ func (o SubmitJob) apply(d *draft) error {
 	if err := o.markRetried(d); err != nil {
 		return err
 	}
-	if o.RetryOf != 0 && d.rules >= RulesEighth {
+	if o.RetryOf != 0 && d.rules >= RulesJobFields {
 		j.Fields = j.Fields.With(FieldRetryOf, o.RetryOf.String())
 	}
 	return d.putJob(&j)
@@ -173,7 +173,7 @@ func (o StartJob) apply(d *draft) error {
 }
 
 // EndJob records the outcome of a job. It needs no claim, and leaves any claim as it is. A job whose claim has been canceled ends
-// as JobCanceled, and as JobTimeout after StopIdle. From RulesEighth on, an outcome of JobDone is kept even then: a job reports
+// as JobCanceled, and as JobTimeout after StopIdle. From RulesJobFields on, an outcome of JobDone is kept even then: a job reports
 // JobDone only if its command succeeded before the job was told to stop. A missing record is made from Job.
 //
 // EndJob does nothing if the record does not accept the outcome (see Job.accepts), so it can be repeated.
@@ -253,7 +253,7 @@ func (o EndJob) apply(d *draft) error {
 	j.State = o.State
 	j.ExitCode, j.Reason = o.ExitCode, o.Reason
 	j.GPUUse = o.GPUUse
-	if c, canceled := d.cancellations.get(o.Consumer); canceled && (o.State != JobDone || d.rules < RulesEighth) {
+	if c, canceled := d.cancellations.get(o.Consumer); canceled && (o.State != JobDone || d.rules < RulesJobFields) {
 		j.State = c.state()
 		j.ExitCode, j.Reason = 0, c.reason()
 	}
@@ -277,7 +277,7 @@ type CancelJobs struct {
 	Claims []CanceledClaim
 }
 
-// CanceledClaim is a leased claim that CancelJobs cancels. From RulesEighth on it can also be a timed claim. A timed
+// CanceledClaim is a leased claim that CancelJobs cancels. From RulesJobFields on it can also be a timed claim. A timed
 // claim is marked so that the jobs on it stop, and remains until it is released or ends.
 type CanceledClaim struct {
 	Consumer UUID
@@ -339,7 +339,7 @@ func (d *draft) cancelClaim(c CanceledClaim, by string) error {
 		}
 	}
 	hold, ends := d.holds.get(c.Consumer)
-	hearsOfMark := hold.Lease != 0 || (ends && d.rules >= RulesEighth)
+	hearsOfMark := hold.Lease != 0 || (ends && d.rules >= RulesJobFields)
 	if hearsOfMark && !c.Release {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 //
 // The store begins the next part only when it is told that the previous one has stopped.
 
-// The fields of a job that has parts. They need RulesEighth.
+// The fields of a job that has parts. They need RulesJobFields.
 const (
 	// FieldMaxParts is the largest number of parts, and FieldPart is the number of the current part, from 1.
 	FieldMaxParts JobField = 30

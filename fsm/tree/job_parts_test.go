@@ -27,7 +27,7 @@ func endPart(n int, state JobState) EndJob {
 func TestPartsOfAJob(t *testing.T) {
 	after := func(s *State, ops ...Op) *State { return mustApply(t, s, ops...) }
 	release, drain, timeout := Release{[]UUID{job}}, InterruptJobs(cancelTrain), endPart(1, JobTimeout)
-	unrecorded := after(sample(t).WithRules(RulesEighth), leasedJob()...)
+	unrecorded := after(sample(t).WithRules(RulesJobFields), leasedJob()...)
 	running := after(unrecorded, SubmitJob{Job: trainPart(1)}, startPart(1, job))
 	between := after(running, timeout)
 	for name, c := range map[string]struct {
@@ -83,7 +83,7 @@ func TestPartsOfAJob(t *testing.T) {
 // If the next part started any earlier, both parts could run at the same time.
 func TestPartStopsByItsEndAndGraceAndLease(t *testing.T) {
 	release, drain := Release{[]UUID{job}}, InterruptJobs(cancelTrain)
-	endless := mustApply(t, sample(t).WithRules(RulesEighth), append(leasedJob(), startPart(1, job))...)
+	endless := mustApply(t, sample(t).WithRules(RulesJobFields), append(leasedJob(), startPart(1, job))...)
 	limited := applyAt(t, endless, now+1, holdOp(absent, 100, 30), SetHoldTerms{job, HoldTerms{Grace: 5}})
 	for name, c := range map[string]struct {
 		s    *State

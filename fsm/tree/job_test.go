@@ -25,7 +25,7 @@ func endTrain(state JobState) EndJob {
 // waitingJob returns a state in which train waits, and has a claim to start with.
 func waitingJob(t *testing.T) *State {
 	t.Helper()
-	return mustApply(t, sample(t).WithRules(RulesSeventh), append(leasedJob(), SubmitJob{Job: train})...)
+	return mustApply(t, sample(t).WithRules(RulesStoppingJobs), append(leasedJob(), SubmitJob{Job: train})...)
 }
 
 // forgetExpired lets another lease run out a week later, which drops the older records of expired leases.
@@ -64,7 +64,7 @@ func TestJobTransitions(t *testing.T) {
 	waiting := waitingJob(t)
 	running := mustApply(t, waiting, startTrain)
 	marked, expired := mustApply(t, running, cancelTrain), expire(t, running)
-	lost, unrecorded := forgetExpired(t, expired), mustApply(t, sample(t).WithRules(RulesSeventh), leasedJob()...)
+	lost, unrecorded := forgetExpired(t, expired), mustApply(t, sample(t).WithRules(RulesStoppingJobs), leasedJob()...)
 	release, neverStarted := Release{[]UUID{job}}, EndJob{Job: train, State: JobFailed, ExitCode: 122, Reason: "no GPU"}
 	removal := []Op{addUser("user", "user", 1), RemoveUser{"user", true}}
 	byOtherClaim := endTrain(JobDone)
@@ -358,7 +358,7 @@ func (c *generator) jobOps(s *State) []Op {
 
 func TestCancelJobsOnTimedClaim(t *testing.T) {
 	timed := testUUID(300)
-	for rules, wantKept := range map[Rules]bool{RulesSeventh: false, RulesEighth: true} {
+	for rules, wantKept := range map[Rules]bool{RulesStoppingJobs: false, RulesJobFields: true} {
 		s := mustApply(t, sample(t).WithRules(rules), claimOp(300, alloc("numa1", "VCPU", 1)), SetHold{Consumer: timed, For: 60 * second})
 		s = mustApply(t, s, CancelJobs{By: "root", Claims: []CanceledClaim{{Consumer: timed}}})
 		if _, kept := s.FindConsumer(timed); kept != wantKept || (s.CanceledBy(timed) == "root") != wantKept {

@@ -151,7 +151,7 @@ func (m *model) cordon(p *modelProvider, o CordonProvider) Code {
 
 func (m *model) setHold(o SetHold) Code {
 	lasts, leased := o.For != 0, o.Lease != 0
-	if o.Consumer.IsZero() || lasts && leased && m.rules < RulesFourth || lasts && (o.For < second || o.For > maxHold) || leased && (o.Lease < 5 || o.Lease > 600) {
+	if o.Consumer.IsZero() || lasts && leased && m.rules < RulesLeaseWithEnd || lasts && (o.For < second || o.For > maxHold) || leased && (o.Lease < 5 || o.Lease > 600) {
 		return CodeInvalid
 	}
 	if m.consumers[o.Consumer] == nil {
@@ -193,7 +193,7 @@ func (m *model) endHolds(o EndHolds) Code {
 		if h, ok := m.ends[e.Consumer]; ok && h.Revision == e.Revision && (h.Lease != 0 || h.Until <= m.at) {
 			expired := modelExpired{*m.consumers[e.Consumer], h, m.names[OfConsumer][e.Consumer]}
 			m.release([]UUID{e.Consumer})
-			if h.Lease != 0 && m.rules >= RulesFifth {
+			if h.Lease != 0 && m.rules >= RulesExpiredClaims {
 				m.expired[e.Consumer] = expired
 			}
 			delete(m.ends, e.Consumer)

@@ -43,7 +43,7 @@ func (m *model) exceedsUserLimit(before map[modelUserLimit]int64) bool {
 	for l, used := range m.userUsage() {
 		limit, ok := m.userLimits[l]
 		operator := m.roles[l.user] == "admin" || m.operators[l.user]
-		if !ok && (!operator || m.rules < RulesFifth) {
+		if !ok && (!operator || m.rules < RulesExpiredClaims) {
 			limit, ok = m.userLimits[modelUserLimit{EveryUser, l.class}]
 		}
 		if ok && l.user != "" && used > before[l] && used > limit {

@@ -132,7 +132,7 @@ func (m *model) apply(at Time, txn Txn) (*model, Code, int) {
 		if code := next.execute(op); code != 0 {
 			return nil, code, i
 		}
-		if next.rules >= RulesSecond {
+		if next.rules >= RulesTombstones {
 			_, raises := op.(RaiseGenerations)
 			next.updateTombstones(before, raises)
 		}
@@ -163,11 +163,11 @@ func (m *model) updateTombstones(before map[UUID]uint64, raises bool) {
 	for uuid := range m.generations() {
 		last, had := m.tombstones[uuid]
 		p := m.providers[uuid]
-		if _, there := before[uuid]; !had || there && (p == nil || m.rules < RulesThird) {
+		if _, there := before[uuid]; !had || there && (p == nil || m.rules < RulesFreshGenerations) {
 			continue
 		}
 		switch {
-		case p != nil && m.rules < RulesThird:
+		case p != nil && m.rules < RulesFreshGenerations:
 			p.generation += last + 1
 		case p != nil && p.generation == 0: // unchanged since it was recreated
 		case p != nil:

@@ -56,7 +56,7 @@ func (m *model) changeUser(op Op) Code {
 	}
 	code := m.writeUser(op)
 	for t, hash := range tokens {
-		if (owners[t.user] || m.rules >= RulesFifth) && m.tokens[t] != hash {
+		if (owners[t.user] || m.rules >= RulesExpiredClaims) && m.tokens[t] != hash {
 			m.revoked[t.user] = true
 		}
 	}

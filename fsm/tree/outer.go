@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// A job that runs inside another one is stopped with the outer job. From RulesSeventh on, its claim names the claim of the
+// A job that runs inside another one is stopped with the outer job. From RulesStoppingJobs on, its claim names the claim of the
 // outer job, so that the inner job's end is known. The link ends no claim.
 
 // maxNesting limits how many links are followed. A consumer's UUID can be used again, so links can form a cycle.

@@ -5,7 +5,7 @@ import "testing"
 func TestInnerJobEndsWithOuterJob(t *testing.T) {
 	const outer, middle, inner = 301, 302, 303
 	lasts := func(n int, hours int64) Op { return SetHold{Consumer: testUUID(n), For: hours * hourMicros, Lease: 30} }
-	s := sample(t).WithRules(RulesSeventh)
+	s := sample(t).WithRules(RulesStoppingJobs)
 	for _, n := range []int{outer, middle, inner} {
 		s = mustApply(t, s, claimOp(n, alloc("numa1", "VCPU", 1)), lease(n, 30))
 	}
@@ -39,7 +39,7 @@ func TestInnerJobEndsWithOuterJob(t *testing.T) {
 }
 
 func TestStopLeavesGraceWithinLongestDuration(t *testing.T) {
-	s := mustApply(t, sample(t).WithRules(RulesSeventh), SetUserLimit{User: EveryUser, Class: DurationClass, Amount: 3600})
+	s := mustApply(t, sample(t).WithRules(RulesStoppingJobs), SetUserLimit{User: EveryUser, Class: DurationClass, Amount: 3600})
 	s = mustApply(t, s, append(leasedJob(), SetHoldTerms{job, HoldTerms{Grace: 600}})...)
 	c, _ := s.FindConsumer(job)
 	if at, _ := c.StopsAt(); at != now+3000*second {

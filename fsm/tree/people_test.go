@@ -152,7 +152,7 @@ func TestLongestDuration(t *testing.T) {
 
 func TestCallerMustKeepTheAccount(t *testing.T) {
 	ann := &Caller{User: "ann", Project: "ml", Action: WriteOwnClaims, Token: TokenHash{1}, Roles: []string{"user"}}
-	s := mustApply(t, sample(t).WithRules(RulesFifth), AddUser{"ann", "ml", []string{"user"}, "t", ann.Token}, claimAs("ml", "ann", 110, 1), holdOp(110, 0, 60))
+	s := mustApply(t, sample(t).WithRules(RulesExpiredClaims), AddUser{"ann", "ml", []string{"user"}, "t", ann.Token}, claimAs("ml", "ann", 110, 1), holdOp(110, 0, 60))
 	for want, change := range map[Code]Op{CodeTokenRevoked: SetUserToken{"ann", "t", TokenHash{2}}, CodeAccountChanged: UpdateUser{Name: "ann", Project: "web"}} {
 		changed := mustApply(t, s, change)
 		if _, e := applyAfter(t, changed, 1, Txn{Ops: []Op{holdOp(110, 60, 0)}, Caller: ann}); e == nil || e.Code != want {

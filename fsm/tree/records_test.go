@@ -117,7 +117,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 		"sample": sample(t),
 		"without the first numbers": mustApply(t, sample(t), Release{[]UUID{testUUID(guest), testUUID(tunnel)}},
 			RemoveProvider{ByName("host"), true}, RemoveResourceClass{"CUSTOM_PORT"}, RemoveTrait{"CUSTOM_RACK"}),
-		"with deleted records": mustApply(t, sample(t).WithRules(RulesSecond), Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}),
+		"with deleted records": mustApply(t, sample(t).WithRules(RulesTombstones), Release{[]UUID{testUUID(guest), testUUID(tunnel)}}, RemoveProvider{ByName("host"), true}),
 		"with cordons":         mustApply(t, sample(t), CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("nic")}),
 		"with holds":           mustApply(t, sample(t), claimOp(absent, alloc("numa1", "VCPU", 1)), claimOp(198, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(198, 60)),
 		"with heartbeats":      mustApply(t, sample(t), SetHeartbeats{[]HeartbeatOf{heartbeat(1, 60, 0), heartbeat(5, 10, now)}}),

@@ -12,7 +12,7 @@ func TestUnitsCheckedOnlyIfUsageGrows(t *testing.T) {
 		// guest has 2 VCPU of numa0, tunnel 1.
 		return mustApply(t, sample(t).WithRules(rules), setInventories("numa0", inv("VCPU", 8, units(3, 3), stepSize(3))))
 	}
-	second := shrunk(RulesSecond)
+	second := shrunk(RulesTombstones)
 	disk := alloc("storage", "DISK_GB", 10)
 	handOver := []Op{Claim{[]ConsumerClaim{consumerClaim(guest, alloc("numa1", "VCPU", 2), disk), consumerClaim(migration, alloc("numa0", "VCPU", 2))}}}
 	for name, ops := range map[string][]Op{
@@ -50,7 +50,7 @@ func TestUnitsCheckedOnlyIfUsageGrows(t *testing.T) {
 
 // A recreated record never reuses a generation.
 func TestGenerationsOfDeletedRecords(t *testing.T) {
-	s := sample(t).WithRules(RulesSecond)
+	s := sample(t).WithRules(RulesTombstones)
 	nic, consumer := mustFind(t, s, "nic").Generation(), func(s *State) uint64 {
 		c, ok := s.consumer(testUUID(tunnel))
 		if !ok {
@@ -91,7 +91,7 @@ func TestGenerationsOfDeletedRecords(t *testing.T) {
 func TestGenerationsOfRecreatedProviders(t *testing.T) {
 	again := func(s *State) *State { return mustApply(t, s, create(4, "nic", "")) }
 	remove := func(s *State) *State { return mustApply(t, s, RemoveProvider{Provider: ByName("nic")}) }
-	sold := mustApply(t, sample(t).WithRules(RulesThird), Release{[]UUID{testUUID(tunnel)}})
+	sold := mustApply(t, sample(t).WithRules(RulesFreshGenerations), Release{[]UUID{testUUID(tunnel)}})
 	had := mustFind(t, sold, "nic").Generation()
 	made := again(remove(sold))
 	rebuilt := func(s *State) *State {
@@ -123,7 +123,7 @@ func TestGenerationsOfRecreatedProviders(t *testing.T) {
 		"from a snapshot":       rebuilt(made),
 		"removed, snapshot":     again(rebuilt(remove(made))),
 		"in one transaction":    mustApply(t, sold, RemoveProvider{Provider: ByName("nic")}, create(4, "nic", "")),
-		"under the older rules": again(remove(sold.WithRules(RulesSecond)).WithRules(RulesThird)),
+		"under the older rules": again(remove(sold.WithRules(RulesTombstones)).WithRules(RulesFreshGenerations)),
 	} {
 		if g := mustFind(t, s, "nic").Generation(); g != 0 {
 			t.Errorf("%s: it begins with %d", way, g)
@@ -159,7 +159,7 @@ func TestGenerationsOfRecreatedProviders(t *testing.T) {
 // A reshape's allocations must satisfy the units of its inventories, even if usage does not grow.
 func TestUnitsOfAReshape(t *testing.T) {
 	// guest has 2 VCPU of numa0, tunnel 1.
-	s := mustApply(t, sample(t).WithRules(RulesThird), setInventories("numa0", inv("VCPU", 8, units(3, 3), stepSize(3))))
+	s := mustApply(t, sample(t).WithRules(RulesFreshGenerations), setInventories("numa0", inv("VCPU", 8, units(3, 3), stepSize(3))))
 	small := reshapeList(newInventories("numa0", inv("VCPU", 8, units(1, 1))))
 	kept := consumerClaim(guest, alloc("numa0", "VCPU", 2), alloc("storage", "DISK_GB", 10))
 	for name, c := range map[string]struct {
@@ -176,7 +176,7 @@ func TestUnitsOfAReshape(t *testing.T) {
 		"moved off the shrunken host": {reshape(reshapeList(newInventories("numa1", inv("VCPU", 8))), consumerClaim(guest, alloc("numa1", "VCPU", 2))), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			apply(t, s.WithRules(RulesSecond), c.op)
+			apply(t, s.WithRules(RulesTombstones), c.op)
 			if !c.refused {
 				apply(t, s, c.op)
 			} else if e := mustReject(t, s, c.op); e.Code != CodeAmountInvalid {
@@ -188,7 +188,7 @@ func TestUnitsOfAReshape(t *testing.T) {
 
 // Tombstones are evicted in log order, and there are never more than 2*tombstoneLimit.
 func TestTombstonesAreBounded(t *testing.T) {
-	s := New().WithRules(RulesSecond)
+	s := New().WithRules(RulesTombstones)
 	last := 0
 	for s.deletedProviders.older.len() == 0 || s.deletedProviders.newer.len() < tombstoneLimit-1000 {
 		var made, removed []Op

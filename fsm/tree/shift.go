@@ -19,7 +19,7 @@ func (s Shift) Apply(t Time) Time {
 
 // ShiftTimes applies s as one transaction at the corrected time. Claims whose end was set after
 // s.Revision keep their remaining time, and other claims keep their end. No generation or fence changes.
-// From RulesSixth on, GPU time is as if the log's time had always been right.
+// From RulesHolders on, GPU time is as if the log's time had always been right.
 // Times that are only shown, such as when a user was added, are left as they are.
 func (b *Batch) ShiftTimes(at Time, s Shift) (Effect, error) {
 	b.freeze() // the draft copies on write, so b's tables stay intact
@@ -95,7 +95,7 @@ func (s Shift) shiftJobs(d *draft) error {
 
 // shiftHeartbeats moves the last heartbeats of silent hosts, up to which the jobs there count as running.
 func (s Shift) shiftHeartbeats(d *draft) error {
-	if d.rules < RulesSixth {
+	if d.rules < RulesHolders {
 		return nil
 	}
 	before := &State{tables: *d.base}

@@ -12,7 +12,7 @@ func describedJob(t *testing.T, rules Rules) *State {
 }
 
 func TestStoppingJobs(t *testing.T) {
-	running, release := describedJob(t, RulesSeventh), Release{[]UUID{job}}
+	running, release := describedJob(t, RulesStoppingJobs), Release{[]UUID{job}}
 	byHolder, _, err := running.Apply(now, Txn{Preconditions: []Precondition{{Kind: ConsumerHolder, Consumer: job, Value: running.HolderOf(job)}}, Ops: []Op{release}}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -24,7 +24,7 @@ func TestStoppingJobs(t *testing.T) {
 	}{
 		"released by somebody else":  {released, 1},
 		"released by its holder":     {byHolder, 0},
-		"released under older rules": {mustApply(t, describedJob(t, RulesSixth), release), 0},
+		"released under older rules": {mustApply(t, describedJob(t, RulesHolders), release), 0},
 		"released without a process": {mustApply(t, running, SetDetails{Consumer: job}, release), 0},
 		"expired":                    {expire(t, running), 0},
 		"released and ended":         {mustApply(t, released, endTrain(JobCanceled)), 0},
@@ -40,7 +40,7 @@ func TestStoppingJobs(t *testing.T) {
 
 func TestReleaseIsListedUntilItsLastJobHasStopped(t *testing.T) {
 	other := UUID{9}
-	s := mustApply(t, describedJob(t, RulesSeventh), Claim{[]ConsumerClaim{{Consumer: other, Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}},
+	s := mustApply(t, describedJob(t, RulesStoppingJobs), Claim{[]ConsumerClaim{{Consumer: other, Allocations: []AllocationOf{alloc("numa1", "VCPU", 1)}}}},
 		SetHold{Consumer: other, Lease: 60}, SetDetails{Consumer: other, PID: 8})
 	s = mustApply(t, s, Release{[]UUID{job, other}})
 	all := slices.Collect(s.Stopping())[0].Allocations

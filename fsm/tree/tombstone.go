@@ -10,7 +10,7 @@ const tombstoneLimit = 1 << 16
 // UUID does not reuse a generation that a client may have read. A UUID without a tombstone is treated
 // as new.
 //
-// From RulesThird on, a recreated provider starts at generation 0, as Placement clients expect. Its
+// From RulesFreshGenerations on, a recreated provider starts at generation 0, as Placement clients expect. Its
 // tombstone stays until its first change, which skips the used generations: see skipUsedGenerations.
 //
 // Deletions go into newer. When newer is full it replaces older, which is discarded. Eviction thus
@@ -44,7 +44,7 @@ func (g *tombstones) firstGeneration(uuid UUID, fallback uint64) uint64 {
 
 // addTombstone records a deletion.
 func (d *draft) addTombstone(g *tombstones, uuid UUID, generation uint64) error {
-	if d.rules < RulesSecond {
+	if d.rules < RulesTombstones {
 		return nil
 	}
 	if err := d.step("remember generation"); err != nil {
@@ -87,7 +87,7 @@ func (d *draft) skipUsedGenerations(p *provider) error {
 // isRecreated reports whether a provider with a tombstone exists again and is still at generation 0.
 func (s *State) isRecreated(uuid UUID) bool {
 	number, exists := s.byUUID.get(uuid)
-	return exists && s.rules >= RulesThird && s.record(number).generation == 0
+	return exists && s.rules >= RulesFreshGenerations && s.record(number).generation == 0
 }
 
 // checkTombstones verifies the invariants of the tombstone tables.
@@ -101,7 +101,7 @@ func (s *State) checkTombstones() error {
 		{"consumer", &s.deletedConsumers, func(u UUID) bool { _, ok := s.consumers.Get(u); return ok }},
 	} {
 		newer, older := c.g.newer.len(), c.g.older.len()
-		tooEarly := s.rules < RulesSecond && newer+older > 0
+		tooEarly := s.rules < RulesTombstones && newer+older > 0
 		if newer >= tombstoneLimit || older > tombstoneLimit || tooEarly {
 			return fmt.Errorf("too many tombstones: %d newer and %d older ones for deleted %ss", newer, older, c.noun)
 		}

@@ -126,9 +126,9 @@ func (d *draft) noteReport(r *ExpiredClaim, host *provider, running bool) error 
 }
 
 // hasClaim reports whether a job has resumed its claim since the agent looked. It would otherwise be taken
-// for the job of some other record. It is false before RulesSixth.
+// for the job of some other record. It is false before RulesHolders.
 func (t *tables) hasClaim(u *UnclaimedUse) (found bool) {
-	if t.rules < RulesSixth || !u.Job || u.PID == 0 || len(u.Providers) == 0 {
+	if t.rules < RulesHolders || !u.Job || u.PID == 0 || len(u.Providers) == 0 {
 		return false
 	}
 	device, ok := t.find(ByUUID(u.Providers[0]))
@@ -198,7 +198,7 @@ func (t *tables) isBelow(id UUID, top *provider) bool {
 
 // bestMatch returns the consumer of the record that belongs to a job, or zero. The process ID decides
 // if it can. Otherwise it is the latest record for one of the job's devices, unless that record's job
-// is known to have ended or, from RulesSixth on, to be another process.
+// is known to have ended or, from RulesHolders on, to be another process.
 func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim, rules Rules) UUID {
 	best := &ExpiredClaim{}
 	bestRank := 0
@@ -211,7 +211,7 @@ func (u *UnclaimedUse) bestMatch(records []*ExpiredClaim, rules Rules) UUID {
 			continue // another person's job, whose claim a restore may have brought back
 		case sharesDevice && !r.RunsOn.IsZero():
 			rank = 2
-		case rules >= RulesSixth && u.PID != 0 && r.Details.PID != 0:
+		case rules >= RulesHolders && u.PID != 0 && r.Details.PID != 0:
 			continue // the claim of another job, which may never have started
 		case sharesDevice && !r.Absent:
 			rank = 1
@@ -297,7 +297,7 @@ func (d *draft) countUse(r *ExpiredClaim, until Time) {
 	if until <= r.Counted {
 		return
 	}
-	if n := r.gpus(); n > 0 && d.rules >= RulesSixth {
+	if n := r.gpus(); n > 0 && d.rules >= RulesHolders {
 		d.addGPUs(r.User, n, r.Counted)
 		d.addGPUs(r.User, -n, until)
 	}

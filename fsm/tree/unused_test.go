@@ -6,7 +6,7 @@ func TestUnusedClaimAddsNoGPUTime(t *testing.T) {
 	gpus := func(n int64) Op {
 		return Claim{[]ConsumerClaim{{Consumer: job, User: "bob", Allocations: []AllocationOf{alloc("card", gpuClassName, n)}}}}
 	}
-	s := mustApply(t, sample(t).WithRules(RulesSeventh), create(9, "card", "numa1"), setInventories("card", inv(gpuClassName, 2)), gpus(1), SetHold{Consumer: job, Lease: 30})
+	s := mustApply(t, sample(t).WithRules(RulesStoppingJobs), create(9, "card", "numa1"), setInventories("card", inv(gpuClassName, 2)), gpus(1), SetHold{Consumer: job, Lease: 30})
 	mark, release := MarkUnused{job}, Release{[]UUID{job}}
 	for name, c := range map[string]struct {
 		state   *State

@@ -9,12 +9,12 @@ import (
 // maxRevokedTokens limits the revoked tokens that are remembered. The oldest is dropped first.
 const maxRevokedTokens = 4096
 
-// RevokedToken is a person's token that was removed or replaced; before RulesFifth, only while they had
+// RevokedToken is a person's token that was removed or replaced; before RulesExpiredClaims, only while they had
 // claims. Running jobs know only that token. It is remembered so that they can renew, resume and release
 // their claims, and learn when one is released. Without it they could not tell a release from an outage,
 // and would keep running.
 //
-// From RulesSixth on, a token that stays valid also gets a record when its user's project or roles change,
+// From RulesHolders on, a token that stays valid also gets a record when its user's project or roles change,
 // and a record keeps its first project and roles. They tell whether the token may have made a claim
 // without a user; see AdoptClaims.
 type RevokedToken struct {
@@ -27,18 +27,18 @@ type RevokedToken struct {
 // rememberRevoked records the tokens of old that no user has any more. next may be nil.
 func (d *draft) rememberRevoked(old, next *User) {
 	// A person without claims may still have a job that has not heard of its release.
-	if (d.rules < RulesFifth || old.Host() != "") && len(d.consumersOf(old.Name, 1)) == 0 {
+	if (d.rules < RulesExpiredClaims || old.Host() != "") && len(d.consumersOf(old.Name, 1)) == 0 {
 		return
 	}
 	keepsRights := next != nil && next.Project == old.Project && slices.Equal(next.Roles, old.Roles)
 	for _, t := range old.Tokens {
 		key := string(t.Hash[:])
 		_, valid := d.usersByToken.get(key)
-		if valid && (keepsRights || d.rules < RulesSixth) {
+		if valid && (keepsRights || d.rules < RulesHolders) {
 			continue
 		}
 		record := RevokedToken{t.Hash, old.Name, old.Project, old.Roles, d.at}
-		if first, ok := d.revokedTokens.get(key); ok && first.User == old.Name && d.rules >= RulesSixth {
+		if first, ok := d.revokedTokens.get(key); ok && first.User == old.Name && d.rules >= RulesHolders {
 			record.Project, record.Roles = first.Project, first.Roles
 		} else if d.revokedTokens.len() >= maxRevokedTokens {
 			d.forgetOldestRevoked()

@@ -116,7 +116,7 @@ func (t *tables) limitClass(name string) (uint32, bool) {
 	if name == DurationClass {
 		return durationClass, true
 	}
-	if name == IdleClass && t.rules >= RulesSeventh {
+	if name == IdleClass && t.rules >= RulesStoppingJobs {
 		return idleClass, true
 	}
 	return t.classes.number(name)
@@ -161,7 +161,7 @@ func (t *tables) userLimit(k userClass) (int64, bool) {
 // exemptFromDefaults reports whether the limits of EveryUser spare a user.
 func (t *tables) exemptFromDefaults(user string) bool {
 	u, stored := t.users.get(user)
-	return stored && t.rules >= RulesFifth && u.IsOperator()
+	return stored && t.rules >= RulesExpiredClaims && u.IsOperator()
 }
 
 // setUserLimit sets or removes a limit. Usage is tracked for all users of a class while any of them

@@ -117,7 +117,7 @@ func (d *draft) limitDuration(uuid UUID) error {
 		e.Consumer = uuid.String()
 		return e
 	}
-	if hold.Until != 0 || d.rules < RulesFourth {
+	if hold.Until != 0 || d.rules < RulesLeaseWithEnd {
 		return nil
 	}
 	if err := d.step("limit hold"); err != nil {

@@ -17,7 +17,7 @@ import (
 
 func TestRenewalOfAnotherHolderIsGone(t *testing.T) {
 	inventory := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
-	s, _, err := tree.New().WithRules(tree.RulesSixth).Apply(1, tree.Txn{Ops: []tree.Op{
+	s, _, err := tree.New().WithRules(tree.RulesHolders).Apply(1, tree.Txn{Ops: []tree.Op{
 		tree.CreateProvider{UUID: id(1), Name: "host"},
 		tree.SetInventories{Provider: tree.ByName("host"), Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: inventory}}},
 		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: id(2), Allocations: []tree.AllocationOf{{Provider: tree.ByName("host"), Class: "VCPU", Amount: 1}}}}},

@@ -13,7 +13,7 @@ import (
 // The release of a dead job's claim must not keep its resources from the queue for longer than its lease would have.
 func TestReleasedJobCountsAsStoppedOneLeaseAfterItsLastRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		view, term := &fsm.View{Tree: tree.New().WithRules(tree.RulesSeventh)}, newTerm(t.Context())
+		view, term := &fsm.View{Tree: tree.New().WithRules(tree.RulesStoppingJobs)}, newTerm(t.Context())
 		apply := func(ops ...tree.Op) {
 			next, _, err := view.Tree.Apply(1, tree.Txn{Ops: ops}, nil)
 			if err != nil {

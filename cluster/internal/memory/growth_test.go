@@ -143,7 +143,7 @@ func TestExempt(t *testing.T) {
 
 // A submitted job that has its claim can start on a machine with a longer name.
 func TestHandOverWithLongerDetails(t *testing.T) {
-	s := apply(t, newState(t).WithRules(tree.RulesSixth), claimOf("VCPU", 1), leaseOf(1))
+	s := apply(t, newState(t).WithRules(tree.RulesHolders), claimOf("VCPU", 1), leaseOf(1))
 	handOver := tree.HandOver{Consumer: uuidOf(1), From: s.HolderOf(uuidOf(1)), To: 1 << 40}
 	for consumer, want := range []bool{false, true} {
 		txn := txnOf(handOver, tree.SetDetails{Consumer: uuidOf(consumer), Host: "machine"})

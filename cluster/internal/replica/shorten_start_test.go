@@ -8,7 +8,7 @@ import (
 	"github.com/treenode/treenode/fsm/tree"
 )
 
-// Before tree.RulesSixth, only the log records a step of the time. A node that started from a snapshot could
+// Before tree.RulesHolders, only the log records a step of the time. A node that started from a snapshot could
 // not take a wrong step back, and claims would end early.
 func TestShortenStartKeepsLogAfterLargeTimeStep(t *testing.T) {
 	for step, want := range map[time.Duration]bool{time.Second: true, 8 * time.Hour: false} {

@@ -14,7 +14,7 @@ import (
 func TestHistoryQueryIdentifiesItsSubject(t *testing.T) {
 	host, claim := claimUUID(1), claimUUID(2)
 	oneUnit := tree.Inventory{Total: 1, MinUnit: 1, MaxUnit: 1, StepSize: 1, Ratio: tree.One}
-	s, _, err := tree.New().WithRules(tree.RulesFifth).Apply(epoch, tree.Txn{Ops: []tree.Op{
+	s, _, err := tree.New().WithRules(tree.RulesExpiredClaims).Apply(epoch, tree.Txn{Ops: []tree.Op{
 		tree.CreateProvider{UUID: host, Name: "host"},
 		tree.SetInventories{Provider: tree.ByUUID(host), Inventories: []tree.InventoryOf{{Class: "VCPU", Inventory: oneUnit}}},
 		tree.Claim{Consumers: []tree.ConsumerClaim{{

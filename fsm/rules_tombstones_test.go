@@ -13,8 +13,8 @@ import (
 
 const hour = 60 * minute
 
-// secondRules returns a log that starts by switching to tree.RulesSecond.
-func secondRules(t testing.TB) *testLog {
+// tombstoneRules returns a log that starts by switching to tree.RulesTombstones.
+func tombstoneRules(t testing.TB) *testLog {
 	t.Helper()
 	j := newTestLog(t, nil)
 	j.level(LevelRules)
@@ -36,7 +36,7 @@ func TestSkewedCallerClocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := random(t)
-			j := secondRules(t)
+			j := tombstoneRules(t)
 			type sent struct {
 				command []byte
 				first   Result
@@ -91,7 +91,7 @@ func TestWindowOfClusterTime(t *testing.T) {
 		{0, 0}, {-hour, 0}, {-hour - 1000, tree.CodeRequestIDExpired},
 		{5 * minute, 0}, {5*minute + 1000, tree.CodeRequestIDInFuture},
 	} {
-		j := secondRules(t)
+		j := tombstoneRules(t)
 		r := j.apply(j.trait(clusterID(j.at+second+c.made, 1), 1))[0]
 		if c.want == 0 {
 			if r.Refused != nil {
@@ -111,7 +111,7 @@ func TestWindowOfCallers(t *testing.T) {
 	}{
 		{-start - second, 0}, {week, 0}, {week + 1000, tree.CodeRequestIDInFuture},
 	} {
-		j := secondRules(t)
+		j := tombstoneRules(t)
 		r := j.apply(j.trait(requestID(j.at+second+c.made, 1), 1))[0]
 		if c.want == 0 {
 			if r.Refused != nil {
@@ -121,7 +121,7 @@ func TestWindowOfCallers(t *testing.T) {
 		}
 		wantRejection(t, r, c.want)
 	}
-	j := secondRules(t)
+	j := tombstoneRules(t)
 	for _, version := range []byte{0, 1, 4, 6, 9} {
 		id := j.id()
 		id[6] = version << 4
@@ -131,7 +131,7 @@ func TestWindowOfCallers(t *testing.T) {
 
 // Version 7 and version 8 IDs never evict each other.
 func TestIDVersionsEvictIndependently(t *testing.T) {
-	j := secondRules(t)
+	j := tombstoneRules(t)
 	command := j.trait(clusterID(j.at, 1), 1)
 	first := j.apply(command)[0]
 	v := *j.m.View()
@@ -158,7 +158,7 @@ func TestResultsSurviveRulesSwitch(t *testing.T) {
 
 // A long result is stored truncated, and its replay reports that in Omitted.
 func TestLongResultsAreTruncated(t *testing.T) {
-	j := secondRules(t)
+	j := tombstoneRules(t)
 	long := tree.Txn{Ops: []tree.Op{tree.CreateTrait{Trait: "CUSTOM_A"}}}
 	for i := range 10_000 {
 		long.Preconditions = append(long.Preconditions, tree.Precondition{Kind: tree.ConsumerGeneration, Consumer: uuid(i + 1), Value: 7})
@@ -214,7 +214,7 @@ func (j *testLog) giveUp(clusterID string) {
 
 // An empty cluster retires and rejects all writes. A cluster with data does not retire.
 func TestGiveUp(t *testing.T) {
-	j := secondRules(t)
+	j := tombstoneRules(t)
 	refused := j.trait(j.id(), 1)
 	j.giveUp("other")
 	if j.m.View().GivenUpFor() != "other" {
@@ -238,7 +238,7 @@ func TestGiveUp(t *testing.T) {
 		t.Error("it was given up twice")
 	}
 
-	for name, j := range map[string]*testLog{"with data": secondRules(t), "by the first rules": newTestLog(t, nil)} {
+	for name, j := range map[string]*testLog{"with data": tombstoneRules(t), "by the first rules": newTestLog(t, nil)} {
 		if name == "with data" {
 			j.mustApply(tree.CreateTrait{Trait: "CUSTOM_A"})
 		}
