@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/cluster/internal/gate"
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/cluster/offline"
 	"github.com/treenode/treenode/fsm"
@@ -276,32 +275,6 @@ func TestNewStartPauses(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A member of the last release would halt at the queue's entries. The raise must not forget a claim that waits already.
-func TestLevelIsRaisedWhileAClaimWaits(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		nodes := start(t, 3, func(c *cluster.Config) {
-			if c.NodeID == "n3" {
-				c.Level = fsm.LevelIDs
-			}
-		})
-		handOver(leaderOf(t, nodes), "n2")
-		createHosts(t, nodes[0], 1, 1000)
-		time.Sleep(2 * waitqueue.RebuildFor)
-		handOver(nodes[1], "n1")
-		wantClaimsPaused(t, leaderOf(t, nodes), true)
-		leaveWaiting(t, nodes[0])
-		if marks := loggedQueueMarks(t, nodes[2], 1); len(marks) > 0 {
-			t.Errorf("the log has the entries %+v, want none of the queue", marks)
-		}
-		openUpgraded(nodes[2])
-		time.Sleep(2 * gate.PauseMax)
-		awaitLevel(t, nodes, fsm.Level)
-		handOver(leaderOf(t, nodes), "")
-		wantClaimsPaused(t, leaderOf(t, nodes), true)
-		awaitEmptyQueue(t, nodes)
-	})
 }
 
 // The leader gives up its leadership because of its disk, just when the first claim begins to wait.

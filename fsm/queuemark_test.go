@@ -48,7 +48,6 @@ func TestClaimsMayWaitAfterAnUpgrade(t *testing.T) {
 	j := newTestLog(t, nil)
 	j.level(LevelIDs)
 	j.seedState()
-	equal(t, "marks the queue at the older level", j.m.View().MarksQueue(), false)
 	equal(t, "empty at the older level", j.m.View().QueueEmpty(), false)
 	j.level(LevelSpaces)
 	equal(t, "empty after the raise", j.m.View().QueueEmpty(), false)

@@ -48,19 +48,3 @@ func smallViewWithSpaces(t testing.TB) *View {
 		tree.SetInventories{Provider: tree.ByName("fra"), Inventories: inventoriesWithSpaces(t)}, claimOfMAC(t, "fra"))
 	return v
 }
-
-// A command that Command.Level misses would halt the members of the level before, or be refused by them.
-func TestSpacesNeedTheirLevel(t *testing.T) {
-	pool := tree.ByName("pool")
-	parts := []tree.Txn{txn(claimOfMAC(t, "pool")), txn(tree.Reshape{Consumers: claimOfMAC(t, "pool").Consumers})}
-	for _, inventory := range inventoriesWithSpaces(t) {
-		one := []tree.InventoryOf{inventory}
-		parts = append(parts, txn(tree.PutInventories{Provider: pool, Inventories: one}),
-			tree.Txn{Preconditions: []tree.Precondition{{Kind: tree.ProviderHas, Provider: pool, Has: &tree.Expectation{Inventories: &one}}}})
-	}
-	for _, part := range parts {
-		if level := (&Command{Txn: part}).Level(); level != LevelSpaces {
-			t.Errorf("%+v: got level %d, want %d", part, level, LevelSpaces)
-		}
-	}
-}

@@ -25,7 +25,7 @@ type Event struct {
 	First time.Time `json:"first"` // the first of Count occurrences
 	Last  time.Time `json:"last"`
 	Count int       `json:"count"`
-	// Code classifies a failure. It is not stored, because 0.2.0-dev.16 rejects a file with unknown fields.
+	// Code classifies a failure. It is not stored, because earlier versions reject a file with unknown fields.
 	Code string `json:"-"`
 }
 

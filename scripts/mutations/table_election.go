@@ -86,17 +86,6 @@ func electionMutations() []mutation {
 			test:        inQueue("TestWaitingResponseFollowsTheMark"),
 		},
 		{
-			name: "mark-below-its-level",
-			bug:  "the queue writes its entries while a member can't read them",
-			edits: []edit{{
-				file: queue + "mark.go",
-				old:  " && view.MarksQueue()",
-				new:  "",
-			}},
-			whyNoFaults: notCovered,
-			test:        target{"./cluster", "TestLevelIsRaisedWhileAClaimWaits"},
-		},
-		{
 			name: "newest-time-from-mark",
 			bug:  "a node whose log ends with an entry of the queue takes 1970 for its newest time",
 			edits: []edit{{

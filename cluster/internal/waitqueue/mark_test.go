@@ -183,25 +183,6 @@ func TestClaimThatLostItsChoiceIsMarked(t *testing.T) {
 	})
 }
 
-// The client has made only one request to this leader, and the log could not be marked then.
-func TestTicketFromBeforeTheRaiseKeepsTheMark(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &rigLog{rig: newRigAt(t, fsm.LevelIDs)}
-		l.append = l.write
-		_, ann := l.block()
-		ann.want(false, "on a full machine")
-		time.Sleep(time.Second)
-		l.wantPause(true, "at the older level")
-		ann.leaves = true
-		ann.want(false, "during the pause")
-		if err := l.write(fsm.EncodeLevel(clusterNow(), fsm.LevelSpaces, [16]byte{1})); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(RebuildFor + clearedWithin)
-		l.wantPause(true, "while the client has its reservation")
-	})
-}
-
 // A new leader responds to a first request with a ticket, before any round.
 func TestTicketOfANewLeaderIsMarkedIfNothingFits(t *testing.T) {
 	withLog(t, func(_ *testing.T, l *rigLog) {

@@ -38,11 +38,9 @@ func clusterNow() tree.Time { return tree.Time(time.Now().UnixMicro()) }
 
 func gpuUUID(i int) tree.UUID { return tree.UUID{1, byte(i)} }
 
-func newRig(t *testing.T) *rig { return newRigAt(t, fsm.Level) }
-
-func newRigAt(t *testing.T, level int) *rig {
+func newRig(t *testing.T) *rig {
 	r, m := &rig{t: t}, fsm.New(nil)
-	if _, err := m.Apply(1, fsm.EncodeLevel(clusterNow(), level, [16]byte{1})); err != nil {
+	if _, err := m.Apply(1, fsm.EncodeLevel(clusterNow(), fsm.Level, [16]byte{1})); err != nil {
 		t.Fatal(err)
 	}
 	r.view.Store(m.View().WithoutQueueMark()) // without a log, each new leader pauses

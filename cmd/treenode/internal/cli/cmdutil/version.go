@@ -7,7 +7,7 @@ import (
 
 // defaultVersion is the version of a build without a tag. Its last number counts the builds that have
 // been handed out, so that doctor can tell which of two is older.
-const defaultVersion = "0.2.0-dev.17"
+const defaultVersion = "0.2.0-dev.18"
 
 // released and revision are set by the release build (-ldflags -X).
 var released, revision string
