@@ -22,7 +22,7 @@ func on(provider string, amount int64, named ...string) AllocationOf {
 		}
 		ids = append(ids, id)
 	}
-	return AllocationOf{ByName(provider), idClass, amount, idset.ListOf(ids)}
+	return AllocationOf{ByName(provider), idClass, amount, idset.ListOf(ids), ""}
 }
 
 // allHeldBy returns the ids of all allocations of a consumer.

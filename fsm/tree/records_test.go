@@ -185,7 +185,7 @@ func TestBuildRejectsInvalidRecords(t *testing.T) {
 		{"a consumer with nothing", func(r *records) { r.consumers[0].Allocations = nil }, "without any allocations"},
 		{"an allocation of nobody", func(r *records) { r.consumers[0].Allocations[0].Provider = 77 }, "records a usage"},
 		{"an allocation of an unknown class", func(r *records) {
-			r.consumers[0].Allocations = append(r.consumers[0].Allocations, AllocationRecord{2, 5000, 1, ""})
+			r.consumers[0].Allocations = append(r.consumers[0].Allocations, AllocationRecord{2, 5000, 1, "", ""})
 		}, "inventory that does not exist"},
 		{"an unknown class", func(r *records) { r.providers[1].Inventories[0].Class = 5000 }, "unknown class"},
 		{"a class missing", func(r *records) { r.classes = slices.DeleteFunc(r.classes, named("CUSTOM_PORT")) }, "unknown class"},
