@@ -30,19 +30,10 @@ func (a *areaSelector) topOf(provider tree.Provider) (tree.Provider, bool) {
 			return top, false
 		}
 	}
-	if !a.hasBelow || isWithin(top, a.below) {
+	if !a.hasBelow || top.IsWithin(a.below) {
 		return top, true
 	}
-	return a.below, isWithin(a.below, top)
-}
-
-func isWithin(p, top tree.Provider) bool {
-	for up, ok := p, true; ok; up, ok = up.Parent() {
-		if up.Number() == top.Number() {
-			return true
-		}
-	}
-	return false
+	return a.below, a.below.IsWithin(top)
 }
 
 // levelTrait looks up a trait by name. The CUSTOM_ prefix may be omitted.

@@ -128,7 +128,7 @@ func (p *plan) existingGPUModels() []GPUModel {
 		if !ok {
 			continue
 		}
-		if p.hasBelow && !isWithin(provider, p.below) && !isWithin(p.below, provider) {
+		if p.hasBelow && !provider.IsWithin(p.below) && !p.below.IsWithin(provider) {
 			continue
 		}
 		d := g.device(provider)

@@ -38,14 +38,9 @@ type descent struct {
 	children []int32
 }
 
-// newSeries starts a series. It has ended already if it might differ from separate searches.
+// newSeries starts a series for a request that allows resumeSearch. It has ended already if it might differ from separate searches.
 func newSeries(state *tree.State, r Request) *series {
 	s := &series{nodeOf: map[uint32]int32{}}
-	// In a flat cluster, New uses the Placement search, which has these options.
-	hasOwnOrder := r.isFlat(state) && (r.Random || r.MaxGenerated > 0)
-	if r.Rules == PerClass || r.listTwins || hasOwnOrder || (r.GPUs != nil && r.GPUs.mostFree) {
-		return s
-	}
 	r.Limit = 0
 	s.work = r.budget()
 	search, err := newMachineSearch(state, &r, &s.work)
@@ -153,7 +148,7 @@ func (s *series) adopt(allocations []tree.AllocationOf) bool {
 	for _, a := range allocations {
 		p, _ := v.state.Find(a.Provider)
 		wasFound := slices.ContainsFunc(s.last.Allocations, func(o Allocation) bool { return o.Provider == p })
-		if !wasFound && (!p.HasTrait(sharingTrait) || isWithin(p, s.top)) {
+		if !wasFound && (!p.HasTrait(sharingTrait) || p.IsWithin(s.top)) {
 			return false
 		}
 		adopted = append(adopted, Allocation{p, a.Class, a.Amount})

@@ -6,11 +6,10 @@ import (
 	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
-// sharingTrait marks a provider that serves every tree with which it shares an
-// aggregate.
-const sharingTrait = "MISC_SHARES_VIA_AGGREGATE"
+const sharingTrait = machinemark.Sharing
 
 // findSharing registers the sharing providers that can supply a part of a kind and,
 // if whole is set, those that can supply all of it.

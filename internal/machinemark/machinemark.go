@@ -9,6 +9,9 @@ const (
 	CustomHost  = "CUSTOM_HOST"
 )
 
+// Sharing marks a provider that serves every tree with which it shares an aggregate.
+const Sharing = "MISC_SHARES_VIA_AGGREGATE"
+
 // IsMarked reports whether a provider is marked as a machine. hasTrait reports whether the provider
 // has a trait.
 func IsMarked(hasTrait func(name string) bool) bool {

@@ -32,7 +32,7 @@ type poolChecker struct {
 }
 
 func newPoolChecker(s *tree.State) *poolChecker {
-	return &poolChecker{state: s, walker: tree.TwinWalker{Enough: oneTwin}}
+	return &poolChecker{state: s, walker: tree.TwinWalker{Enough: tree.OneTwin}}
 }
 
 // parkingIn returns the parking for a claim in a pool, and reports whether that is full.

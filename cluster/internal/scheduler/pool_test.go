@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 const address = "IPV4_ADDRESS"
@@ -220,7 +221,7 @@ func TestSharedIDsOfAnotherClassCostAWaitingClaimNothing(t *testing.T) {
 			share := func(id int, has []tree.InventoryOf) {
 				ref := tree.ByUUID(num(id))
 				f.apply(tree.CreateProvider{UUID: num(id), Name: fmt.Sprint("shared", id)}, tree.SetInventories{Provider: ref, Inventories: has},
-					tree.ChangeTraits{Provider: ref, Traits: []string{sharingTrait}}, tree.ChangeAggregates{Provider: ref, Aggregates: []tree.UUID{num(98)}})
+					tree.ChangeTraits{Provider: ref, Traits: []string{machinemark.Sharing}}, tree.ChangeAggregates{Provider: ref, Aggregates: []tree.UUID{num(98)}})
 			}
 			share(99, inventory(licence, 2))
 			for i := range ids {
@@ -338,7 +339,7 @@ func TestParkedClaimFindsWhatComesIntoReach(t *testing.T) {
 		want  string
 	}{
 		"another pool is shared": {1, []tree.Op{
-			tree.ChangeTraits{Provider: pool2, Traits: []string{sharingTrait}},
+			tree.ChangeTraits{Provider: pool2, Traits: []string{machinemark.Sharing}},
 			tree.ChangeAggregates{Provider: pool1, Aggregates: aggregate}, tree.ChangeAggregates{Provider: pool2, Aggregates: aggregate},
 		}, "waiting"},
 		"the pool moves below another": {1, []tree.Op{tree.MoveProvider{Provider: pool1, Parent: pool2}}, "waiting"},

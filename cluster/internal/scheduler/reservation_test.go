@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // newLicensedFarm has machines with two GPUs each, and one shared licence, which the job "seat" has.
@@ -17,7 +18,7 @@ func newLicensedFarm(t *testing.T, machines int, fair bool, seat ...option) *far
 	pool := tree.ByName("pool")
 	f.apply(tree.CreateResourceClass{Class: licence}, tree.CreateProvider{UUID: num(99), Name: "pool"},
 		tree.SetInventories{Provider: pool, Inventories: inventory(licence, 1)},
-		tree.ChangeTraits{Provider: pool, Traits: []string{sharingTrait}},
+		tree.ChangeTraits{Provider: pool, Traits: []string{machinemark.Sharing}},
 		tree.ChangeAggregates{Provider: pool, Aggregates: []tree.UUID{num(98)}})
 	for m := 1; m <= machines; m++ {
 		f.apply(tree.ChangeAggregates{Provider: tree.ByUUID(num(m)), Aggregates: []tree.UUID{num(98)}})

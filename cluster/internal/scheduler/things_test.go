@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 )
 
 // A claim that waits for the benches of lab 1 reserves the free one there, and none of lab 2.
@@ -51,7 +52,7 @@ func TestWaitingClaimReservesAnySharedID(t *testing.T) {
 			for i := range 4 {
 				id := tree.ByUUID(num(1 + i))
 				f.apply(tree.CreateProvider{UUID: num(1 + i), Name: fmt.Sprint("vlan-", i)}, tree.SetInventories{Provider: id, Inventories: inventory(vlan, 1)},
-					tree.ChangeTraits{Provider: id, Traits: []string{sharingTrait}}, tree.ChangeAggregates{Provider: id, Aggregates: []tree.UUID{num(100)}})
+					tree.ChangeTraits{Provider: id, Traits: []string{machinemark.Sharing}}, tree.ChangeAggregates{Provider: id, Aggregates: []tree.UUID{num(100)}})
 				f.join(fmt.Sprint("holder-", i), 0, also(vlan, 1))
 			}
 			f.serve()

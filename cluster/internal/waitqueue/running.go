@@ -3,7 +3,6 @@ package waitqueue
 import (
 	"slices"
 
-	"github.com/treenode/treenode/cluster/internal/scheduler"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
 )
@@ -30,7 +29,7 @@ func (q *Queue) withoutOccupied(s *tree.State, txn tree.Txn) (_ tree.Txn, left b
 		if a.Class == gpu.Class {
 			return devices[p.UUID()]
 		}
-		return machines[scheduler.MachineOf(p)]
+		return machines[p.Machine().UUID()]
 	})
 	txn.Ops = slices.Clone(txn.Ops)
 	txn.Ops[0] = tree.Claim{Consumers: []tree.ConsumerClaim{claim}}
@@ -85,7 +84,7 @@ func (q *Queue) occupiedBy(s *tree.State, claim tree.ConsumerClaim, details tree
 			if !use.Job || !isClaimant {
 				continue
 			}
-			machines[scheduler.MachineOf(host)] = true
+			machines[host.Machine().UUID()] = true
 			for _, id := range use.Providers {
 				devices[id] = true
 			}
@@ -94,7 +93,7 @@ func (q *Queue) occupiedBy(s *tree.State, claim tree.ConsumerClaim, details tree
 	for _, a := range claim.Allocations {
 		if p, ok := s.Find(a.Provider); ok && q.refusals.withheld[p.UUID()] != nil {
 			devices[p.UUID()] = true
-			machines[scheduler.MachineOf(p)] = true
+			machines[p.Machine().UUID()] = true
 		}
 	}
 	return devices, machines

@@ -7,6 +7,7 @@ import (
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/gpu"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -64,5 +65,5 @@ func (b *builder) hostOfOther(c tree.Consumer) (host tree.Provider, selected boo
 
 func (b *builder) isPool(p tree.Provider) bool {
 	_, hasParent := p.Parent()
-	return p.HasTrait(sharingTrait) || (!hasParent && b.isStandalonePool(p))
+	return p.HasTrait(machinemark.Sharing) || (!hasParent && b.isStandalonePool(p))
 }

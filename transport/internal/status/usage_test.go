@@ -6,6 +6,7 @@ import (
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/machinemark"
 	"github.com/treenode/treenode/internal/treetime"
 )
 
@@ -13,7 +14,7 @@ func TestIdleClaims(t *testing.T) {
 	t.Parallel()
 	f := newFarm(t)
 	f.add("host", "", "", 0, "COMPUTE_NODE")
-	f.add("licences", "", "VCPU", 4, sharingTrait)
+	f.add("licences", "", "VCPU", 4, machinemark.Sharing)
 	now := start + tree.Time(3*time.Hour/time.Microsecond)
 	var samples []cluster.Sample
 	for name, idle := range map[string]uint32{"forgotten": 5 * 3600, "busy": 60, "free": 5 * 3600} {
