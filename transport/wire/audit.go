@@ -81,7 +81,7 @@ type AuditRecord struct {
 // removed.
 type Change struct {
 	// Kind is class_name, trait_name, aggregate_name, provider, inventory, trait, aggregate, device,
-	// device_metadata, consumer, allocation or id.
+	// device_metadata, consumer, allocation, id or conditions.
 	Kind     string `json:"kind"`
 	Provider string `json:"provider,omitempty"` // UUID
 	Name     string `json:"name,omitempty"`     // provider name
