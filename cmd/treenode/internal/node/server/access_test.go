@@ -337,3 +337,53 @@ func TestDefaultNodeRefusesOtherUnixUsers(t *testing.T) {
 		}
 	})
 }
+
+// unlocatedConn counts the requests for its address, with which each lookup of the caller begins.
+type unlocatedConn struct {
+	net.Conn
+	lookups int
+}
+
+func (c *unlocatedConn) LocalAddr() net.Addr {
+	c.lookups++
+	return &net.UnixAddr{Net: "unix"}
+}
+
+func (*unlocatedConn) RemoteAddr() net.Addr { return &net.UnixAddr{Net: "unix"} }
+
+// sameConnListener returns one connection again and again.
+type sameConnListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l sameConnListener) Accept() (net.Conn, error) { return l.conn, nil }
+
+// Without sock_diag a lookup is slow, so callers that have given up must not cause one.
+func TestCallerIsLookedUpOnlyWhenNeeded(t *testing.T) {
+	raw := new(unlocatedConn)
+	conn, err := userListener{sameConnListener{conn: raw}}.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := withUserConn(t.Context(), conn)
+	guarded := newAccess(Config{}, &net.TCPAddr{}, nil).guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil)
+	request := func(path string, want int) {
+		t.Helper()
+		w := httptest.NewRecorder()
+		guarded.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "http://localhost"+path, nil))
+		if w.Code != want {
+			t.Errorf("%s: got status %d, want %d", path, w.Code, want)
+		}
+	}
+	request("/readyz", http.StatusOK)
+	if raw.lookups != 0 {
+		t.Errorf("got %d lookups after a health probe, want none", raw.lookups)
+	}
+	request("/ui/", http.StatusForbidden)
+	first := raw.lookups
+	request("/ui/", http.StatusForbidden)
+	if raw.lookups != first {
+		t.Error("got another lookup for the second request, want the result of the first")
+	}
+}

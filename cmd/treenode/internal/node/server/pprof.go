@@ -42,7 +42,7 @@ func servePprof(c Config) (*http.Server, error) {
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	s := &http.Server{
-		Handler: newAccess(c, listener.Addr(), nil).guard(mux, nil), ConnContext: withOtherUser,
+		Handler: newAccess(c, listener.Addr(), nil).guard(mux, nil), ConnContext: withUserConn,
 		ReadHeaderTimeout: pprofConnectionTimeout, ReadTimeout: pprofConnectionTimeout, MaxHeaderBytes: MaxHeaderBytes,
 		Addr: listener.Addr().String(),
 	}
