@@ -79,8 +79,6 @@ func TestAmendCommandsAndTheirUndo(t *testing.T) {
 		{"drop web net:a", "host-1:VCPU=2", "add"},
 		{"drop web host-1:", "net:a:" + addresses, "add"},
 		{"drop web VCPU", "net:a:" + addresses, "add"},
-		{"move web VCPU=3", "host-2:VCPU=3 net:a:" + addresses, "replace"},
-		{"move web --keep-source", "host-1:VCPU=2 host-2:VCPU=2 net:a:" + addresses, "drop"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			n := storeWithWeb(t)
@@ -98,14 +96,27 @@ func TestAmendCommandsAndTheirUndo(t *testing.T) {
 	}
 }
 
-// A drop from host-1 would take from its disk first.
-func TestUndoOfAnAdditionKeepsAChildsAmount(t *testing.T) {
-	n := storeWithWeb(t)
-	succeed(t, n, "claim", "add", "web", "host-1:DISK_GB=5", "disk-1:DISK_GB=20")
-	want := claimOfWeb(t, n)
-	commands := undo(t, n, succeed(t, n, "claim", "add", "web", "host-1:DISK_GB=3"))
-	if got := claimOfWeb(t, n); got != want {
-		t.Errorf("after the undo %q, got the claim %s, want %s", commands, got, want)
+// A replacement is no undo, because it would release what the claim gains later.
+func TestAmendmentWithoutAnExactInverseHasNoUndo(t *testing.T) {
+	const addresses = " net:a:IPV4_ADDRESS=@10.1.0.1+10.1.0.2"
+	for _, c := range []struct{ before, line, want string }{
+		{"", "move web VCPU=3", "host-2:VCPU=3" + addresses},
+		{"", "move web --keep-source", "host-1:VCPU=2 host-2:VCPU=2" + addresses},
+		// A drop from host-1 would take from its disk first.
+		{"add web host-1:DISK_GB=5 disk-1:DISK_GB=20", "add web host-1:DISK_GB=3", "disk-1:DISK_GB=20 host-1:DISK_GB=8,VCPU=2" + addresses},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			n := storeWithWeb(t)
+			if c.before != "" {
+				succeed(t, n, strings.Fields("claim "+c.before)...)
+			}
+			if out := succeed(t, n, strings.Fields("claim "+c.line)...); strings.Contains(out, "To undo it") {
+				t.Errorf("got\n%s\nwant no undo", out)
+			}
+			if got := claimOfWeb(t, n); got != c.want {
+				t.Errorf("got the claim %s, want %s", got, c.want)
+			}
+		})
 	}
 }
 

@@ -12,9 +12,10 @@ import (
 )
 
 // inverseAmendment returns the "claim drop" that undoes an addition, or the "claim add" that undoes a drop. Unlike a
-// replacement, those keep later changes of the claim. It returns "" if neither would be exact, as after a move.
-func inverseAmendment(result *wire.Result) string {
-	if result.Replayed || result.MoreChanges > 0 || len(result.Chosen) != 1 {
+// replacement, those keep later changes of the claim. It returns "" if neither would be exact. A move has no inverse:
+// a move back may get other ids and devices, and once a migration has finished, a drop of its target takes the only machine.
+func inverseAmendment(a *wire.Amendment, result *wire.Result) string {
+	if a.Move != nil || result.Replayed || result.MoreChanges > 0 || len(result.Chosen) != 1 {
 		return ""
 	}
 	claim := result.Chosen[0]
