@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/treenode/treenode/client"
@@ -51,5 +53,41 @@ func TestDrainReleasesTheRestOnlyWithTheLastMachine(t *testing.T) {
 	}
 	if hold, _, err := c.HoldOf(t.Context(), kept.UUID, ""); err != nil || hold.CanceledBy != "" {
 		t.Errorf("got the hold %+v and the error %v for a claim that keeps a machine, want it not canceled", hold, err)
+	}
+}
+
+// Bandwidth has a standard class, but is no sign of a machine.
+func TestDrainOfAnUplinkKeepsTheBench(t *testing.T) {
+	n := clienttest.New(t)
+	succeed(t, n, "apply", "-f", applied(t, `providers:
+- name: lab
+  children:
+  - {name: bench, inventories: {CUSTOM_BENCH: 1}}
+  - {name: uplink, inventories: {NET_BW_EGR_KILOBIT_PER_SEC: 1000}}
+`))
+	succeed(t, n, strings.Fields("claim new --name web bench:CUSTOM_BENCH=1 uplink:NET_BW_EGR_KILOBIT_PER_SEC=10")...)
+	wantOutput(t, cmdutil.ExitOK, "drain uplink --release --yes --wait 1ms --endpoint "+n.URL)
+	if got, want := claimOfWeb(t, n), "bench:CUSTOM_BENCH=1"; got != want {
+		t.Errorf("got the claim %s, want %s", got, want)
+	}
+}
+
+func TestDrainDoesNotReadTheSubtreeForEachClaim(t *testing.T) {
+	reads := func(claims string) int64 {
+		n := clienttest.New(t)
+		succeed(t, n, "apply", "-f", applied(t, "providers: [{name: host, inventories: {VCPU: 20}}]"))
+		succeed(t, n, "claim", "new", "--find", "VCPU=1", "--count", claims)
+		var count atomic.Int64
+		n.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+			if strings.HasPrefix(r.URL.Path, "/v1/providers") {
+				count.Add(1)
+			}
+			next.ServeHTTP(w, r)
+		})
+		wantOutput(t, cmdutil.ExitOK, "drain host --release --yes --wait 1ms --endpoint "+n.URL)
+		return count.Load()
+	}
+	if few, many := reads("2"), reads("20"); few != many {
+		t.Errorf("got %d requests about providers for 2 claims and %d for 20, want the same number", few, many)
 	}
 }
