@@ -91,8 +91,11 @@ func (r *run) judge(ctx context.Context) (*report, error) {
 		if o.Kind == check.Wait && o.Outcome == check.OK {
 			p.Served++
 		}
-		if o.Kind == check.Amend && o.Outcome == check.OK {
+		if o.Kind.Amends() && o.Outcome == check.OK {
 			p.Amended++
+		}
+		if o.Kind == check.MoveClaim && o.Outcome == check.OK {
+			p.Moved++
 		}
 		if o.Code == string(client.CodeLimitExceeded) {
 			p.Limited++

@@ -37,8 +37,9 @@ type report struct {
 	// provider and were rejected for their project's limit.
 	Served  int `json:"served"`
 	Limited int `json:"limited"`
-	// Amended counts the acknowledged amendments.
+	// Amended counts the acknowledged amendments, and Moved the moves among them.
 	Amended int `json:"amended"`
+	Moved   int `json:"moved"`
 	// Deletions counts what the nodes have logged.
 	Deletions deletions `json:"deletions"`
 	// Internal lists the internal errors that nodes returned.
@@ -178,7 +179,7 @@ func (p *report) text(to io.Writer) error {
 		p.History.Operations, seconds(p.History.Took), p.History.Unknown, p.NotApplied, p.RateBefore, p.RateDuring, p.RateAfter)
 	fmt.Fprintf(out, "  %d watchers received %d changes, and had to list again %d times\n", watchersPerRun, p.Reported, p.ListedAgain)
 	if p.Amended > 0 {
-		fmt.Fprintf(out, "  %d amendments were applied\n", p.Amended)
+		fmt.Fprintf(out, "  %d amendments were applied, %d of them moves\n", p.Amended, p.Moved)
 	}
 	if p.Served+p.Limited > 0 {
 		fmt.Fprintf(out, "  the queue served %d claims, and a project's limit rejected %d\n", p.Served, p.Limited)

@@ -236,7 +236,8 @@ func (r *run) loadConfig() load.Config {
 	return load.Config{
 		Endpoints: r.fleet.Endpoints(), Clients: r.clients(), Rate: r.Rate, Seed: r.Seed, Since: r.since,
 		Bulk:      slices.ContainsFunc(r.Faults, func(name string) bool { return faultNamed(name).fillsLog }),
-		Claimants: r.claimants, Numbered: r.initial.Numbered, Recorder: r.rec, Running: r.fleet.Running, Pause: &r.pauseLoad,
+		Claimants: r.claimants, Numbered: r.initial.Numbered, StoresConditions: r.initial.StoresConditions,
+		Recorder: r.rec, Running: r.fleet.Running, Pause: &r.pauseLoad,
 	}
 }
 

@@ -18,8 +18,10 @@
 //   - Each unit of a numbered inventory that a claim holds has an id of its own,
 //     and a claim keeps its ids. Which free id it gets is not checked.
 //   - An amendment changes the claim as it is at the amendment's revision, so one
-//     that applies twice, or undoes a concurrent change, has no order. Those that
-//     search are left to cluster/simulation, because the model does not choose.
+//     that applies twice, or undoes a concurrent change, has no order.
+//   - A claim that moves keeps its condition, and a migration has its two sides
+//     until one is dropped. The model does not choose, so only one machine fits
+//     each move. Other searches are left to cluster/simulation.
 //   - A claim that waited in the queue is an ordinary write: one call makes at
 //     most one claim, within the pool's capacity and its project's limit. The
 //     order in which claimants are served is not checked.
@@ -41,5 +43,5 @@
 // A history must end with a linearizable read, because no write is assumed to
 // take effect after the highest revision in any response.
 //
-// Wall-clock times, names, traits and aggregates are not modelled.
+// Wall-clock times, names, the traits of providers, and aggregates are not modelled.
 package check

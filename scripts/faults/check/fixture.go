@@ -27,14 +27,20 @@ const (
 	Bulk
 	// Pool is a root with a constant inventory of PoolTotal, on which the claimants take turns.
 	Pool
+	// MachineA and MachineB are roots that are marked as machines. They have Trait, and a constant inventory of Movers.
+	MachineA
+	MachineB
 
-	Providers = Pool + 1
+	Providers = MachineB + 1
 	// SharedConsumers is the number of consumers that all clients write. The claimants' own consumers
 	// are numbered after them.
 	SharedConsumers = 20
 	Claimants       = 6
-	Consumers       = SharedConsumers + Claimants
-	PoolTotal       = 4
+	// FirstMover is the first of the consumers that move between the machines. All clients write them.
+	FirstMover = SharedConsumers + Claimants
+	Movers     = 3
+	Consumers  = FirstMover + Movers
+	PoolTotal  = 4
 	// LimitedProject, to which half of the claimants belong, may hold ProjectLimit.
 	LimitedProject = "limited"
 	ProjectLimit   = 2
@@ -44,6 +50,8 @@ const (
 	FixedTotal = 6
 	// Class is the resource class of all inventories.
 	Class = "VCPU"
+	// Trait is the condition of the claims that move.
+	Trait = "HW_CPU_X86_AVX2"
 )
 
 // ProviderUUID returns the UUID of provider p.
@@ -54,6 +62,7 @@ func ConsumerUUID(c int) string { return fmt.Sprintf("0fc00000-0000-4000-8000-00
 
 var providerNames = [Providers]string{
 	"rack-a", "rack-b", "fixed-0", "fixed-1", "fixed-2", "varied-0", "varied-1", "varied-2", "pair", "pair-left", "pair-right", "stuff", "pool",
+	"machine-a", "machine-b",
 }
 
 // ProviderName returns the name of provider p.
@@ -85,13 +94,16 @@ func IsHost(p int) bool { return p >= FixedHost && p < PairRoot }
 // IsHalf reports whether the provider is one of the pair.
 func IsHalf(p int) bool { return p == PairLeft || p == PairRight }
 
+// IsMachine reports whether the provider is one of those between which claims move.
+func IsMachine(p int) bool { return p == MachineA || p == MachineB }
+
 // IsFixed reports whether the provider's inventory is constant.
 func IsFixed(p int) bool { return p >= FixedHost && p < VariedHost }
 
-// ProjectOf returns the project of a consumer; empty for those that share the hosts.
+// ProjectOf returns the project of a consumer; empty for all but the claimants.
 func ProjectOf(consumer int8) string {
 	switch {
-	case consumer < SharedConsumers:
+	case consumer < SharedConsumers || consumer >= FirstMover:
 		return ""
 	case (consumer-SharedConsumers)%2 == 0:
 		return LimitedProject

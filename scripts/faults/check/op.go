@@ -18,6 +18,8 @@ const (
 	SetInventory  Kind = "set-inventory"  // sets a host's inventory
 	Claim         Kind = "claim"          // replaces what consumers hold
 	Amend         Kind = "amend"          // adds one amount to a consumer, or drops it if it is negative
+	Place         Kind = "place"          // finds and claims a machine with Trait, for a new consumer
+	MoveClaim     Kind = "move-claim"     // moves a claim to the other machine
 	Wait          Kind = "wait"           // claims from the pool through the queue; may take several requests
 	Release       Kind = "release"        // releases consumers
 	Reshape       Kind = "reshape"        // changes inventories and claims together
@@ -32,6 +34,9 @@ const (
 
 // Reads reports whether operations of the kind change nothing.
 func (k Kind) Reads() bool { return strings.HasPrefix(string(k), "read-") }
+
+// Amends reports whether operations of the kind are amendments.
+func (k Kind) Amends() bool { return k == Amend || k == MoveClaim }
 
 // Level is the consistency of a read; empty for a write.
 type Level string
@@ -80,6 +85,9 @@ type Args struct {
 	Inventories []Inventory     `json:"inventories,omitempty"` // ascending
 	// Numbered gives the inventory of a created host ids.
 	Numbered bool `json:"numbered,omitempty"`
+	// KeepSource makes a MoveClaim a migration. RepeatsTrait makes it require Trait, for a store that may not remember it.
+	KeepSource   bool `json:"keep_source,omitempty"`
+	RepeatsTrait bool `json:"repeats_trait,omitempty"`
 	// Generation is the expected generation of PairLeft; nil for any.
 	Generation *int32 `json:"generation,omitempty"`
 }
@@ -100,6 +108,7 @@ const maxHeld = PairRoot - FixedHost + 1
 type ConsumerState struct {
 	Held       [maxHeld]Amount `json:"held"` // ascending by provider, then zero
 	Generation int32           `json:"gen,omitempty"`
+	Conditions Conditions      `json:"conditions,omitzero"`
 }
 
 // Exists reports whether the consumer holds something.
@@ -145,7 +154,7 @@ type Op struct {
 // Written reports whether the operation is a write that was committed. That includes rejections, which
 // are decided when the committed entry is applied. Only an amendment is rejected before the log.
 func (o *Op) Written() bool {
-	return !o.Kind.Reads() && (o.Outcome == OK || (o.Outcome == Rejected && o.Kind != Amend))
+	return !o.Kind.Reads() && (o.Outcome == OK || (o.Outcome == Rejected && !o.Kind.Amends()))
 }
 
 // String formats the operation on one line.

@@ -115,7 +115,7 @@ func (c *checker) checkReads() {
 // checkRejections checks that every rejection has a code that the model knows.
 func (c *checker) checkRejections() {
 	for _, o := range c.h.Ops {
-		expected := expectedCodes[o.Code] || (o.Kind == Amend && o.Code == codeInvalid)
+		expected := expectedCodes[o.Code] || (o.Kind.Amends() && o.Code == codeInvalid)
 		if o.Outcome == Rejected && !expected {
 			c.addFinding(RuleRefusal, "%s", o)
 		}

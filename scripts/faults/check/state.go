@@ -18,6 +18,9 @@ type State struct {
 	RemembersDeletions bool `json:"goes_on,omitempty"`
 	// Numbered is set if the providers for which IsNumbered is true have ids. The model does not choose them.
 	Numbered bool `json:"numbered,omitempty"`
+	// StoresConditions is set if reads must show the claims' Conditions. A cluster with older versions starts to store
+	// them at a point that clients cannot observe.
+	StoresConditions bool `json:"stores_conditions,omitempty"`
 	// Gone holds the last generation of each deleted object: negative if the store may have forgotten
 	// it, and 0 if it never existed.
 	Gone struct {
@@ -68,6 +71,10 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 		}
 	case Amend:
 		rejection = next.amend(a.Claims[0].Consumer, a.Claims[0].Amounts[0])
+	case Place:
+		rejection = next.place(a.Claims[0])
+	case MoveClaim:
+		rejection = next.moveClaim(a.Claims[0].Consumer, a.KeepSource)
 	case Release:
 		rejection = next.release(a.Claims)
 	case Reshape:
@@ -281,7 +288,7 @@ func (c *ConsumerState) Sort() {
 	slices.SortFunc(held, func(a, b Amount) int { return cmp.Compare(a.Provider, b.Provider) })
 }
 
-// amend replaces a consumer's allocations with what it has in s, plus change.
+// amend replaces a consumer's allocations with what it has in s, plus change. A drop ends a migration.
 func (s *State) amend(consumer int8, change Amount) string {
 	switch {
 	case !s.Consumers[consumer].Exists():
@@ -303,7 +310,10 @@ func (s *State) amend(consumer int8, change Amount) string {
 	if change.Amount < 0 || all == nil {
 		return codeInvalid
 	}
-	return s.claim([]ConsumerClaim{{Consumer: consumer, Amounts: all}}, true)
+	kept := Conditions{HasTrait: s.Consumers[consumer].Conditions.HasTrait}
+	rejection := s.claim([]ConsumerClaim{{Consumer: consumer, Amounts: all}}, true)
+	s.Consumers[consumer].Conditions = kept
+	return rejection
 }
 
 func (s *State) release(claims []ConsumerClaim) string {
@@ -371,17 +381,18 @@ func (s *State) Explains(o *Op) bool {
 		return false
 	}
 	if o.Kind == ReadConsumer {
-		c := s.Consumers[o.Args.Claims[0].Consumer]
+		n := int(o.Args.Claims[0].Consumer)
+		c := s.Consumers[n]
 		if o.Outcome == Rejected {
 			return o.Code == codeConsumerNotFound && !c.Exists()
 		}
-		return c.Exists() && c == o.Consumers[o.Args.Claims[0].Consumer]
+		return c.Exists() && s.hasConsumer(n, o.Consumers[n])
 	}
 	switch {
 	case o.Outcome != OK:
 		return false
 	case o.Kind == ReadConsumers:
-		return s.Consumers == *o.Consumers
+		return s.hasConsumers(o.Consumers)
 	case o.Kind == ReadProviders:
 		return s.Providers == *o.Providers
 	}
@@ -424,7 +435,7 @@ func (s *State) String() string {
 	}
 	for c, at := range s.Consumers {
 		if at.Exists() {
-			fmt.Fprintf(&b, "\n  consumer %d: %v, generation %d", c, at.Held, at.Generation)
+			fmt.Fprintf(&b, "\n  consumer %d: %v, generation %d, %+v", c, at.Held, at.Generation, at.Conditions)
 		}
 	}
 	return b.String()

@@ -236,7 +236,7 @@ func difference(s *State, o *Op) string {
 	}
 	if o.Consumers != nil && o.Kind == ReadConsumers {
 		for c, at := range o.Consumers {
-			if at != s.Consumers[c] {
+			if !s.hasConsumer(c, at) {
 				fmt.Fprintf(&text, "\n    consumer %d: shown %+v, expected %+v", c, at, s.Consumers[c])
 			}
 		}

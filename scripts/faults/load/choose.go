@@ -17,6 +17,8 @@ type chooser struct {
 	leftGeneration int32
 	// numbered is set if the nodes support ids and amendments.
 	numbered bool
+	// storesConditions is set if the nodes remember the conditions of claims.
+	storesConditions bool
 }
 
 func (c *chooser) host() int8 {
@@ -114,6 +116,9 @@ func (c *chooser) amendment() *check.Op {
 
 // write returns a random write.
 func (c *chooser) write() *check.Op {
+	if c.r.IntN(100) < movePercent {
+		return c.moverWrite()
+	}
 	if c.numbered && c.r.IntN(100) < amendPercent {
 		return c.amendment()
 	}

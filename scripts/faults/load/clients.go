@@ -39,6 +39,8 @@ type Config struct {
 	Claimants bool
 	// Numbered gives hosts ids when they are created again, and adds amendments. It must be as in the state that Prepare returned.
 	Numbered bool
+	// StoresConditions lets moves rely on the conditions that a claim remembers. It must be as in that state too.
+	StoresConditions bool
 	// Since is the index at which the history begins, and the minimum index of all session reads.
 	Since    uint64
 	Recorder *Recorder
@@ -73,6 +75,9 @@ func Prepare(ctx context.Context, endpoints []string, current bool) (s check.Sta
 			add(p, check.PairRoot, 1)
 		case p == check.Pool:
 			add(p, check.NoParent, check.PoolTotal)
+		case check.IsMachine(p):
+			add(p, check.NoParent, check.Movers)
+			t.Ops = append(t.Ops, wire.Op{SetTraits: &wire.ChangeTraits{Provider: check.ProviderUUID(p), Traits: []string{"COMPUTE_NODE", check.Trait}}})
 		default:
 			add(p, check.NoParent, 0)
 		}
@@ -90,7 +95,7 @@ func Prepare(ctx context.Context, endpoints []string, current bool) (s check.Sta
 		return s, 0, fmt.Errorf("read the fixture: %w", err)
 	}
 	s.Revision, s.Providers = o.Revision, *o.Providers
-	s.Numbered = current
+	s.Numbered, s.StoresConditions = current, current
 	return s, o.Index, nil
 }
 
@@ -149,6 +154,7 @@ func newWorker(i int, c Config) (*worker, error) {
 		interval: time.Duration(c.Clients) * time.Second / time.Duration(c.Rate),
 	}
 	w.choose = chooser{r: w.r, nextPairTotal: int32(1000 + i), pairStep: int32(c.Clients), numbered: c.Numbered} //nolint:gosec // small
+	w.choose.storesConditions = c.StoresConditions
 	// Each client starts with a different node.
 	endpoints := append(append([]string{}, c.Endpoints[i%len(c.Endpoints):]...), c.Endpoints[:i%len(c.Endpoints)]...)
 	attempt := attemptTimeout

@@ -60,6 +60,10 @@ func write(ctx context.Context, c *client.Client, o *check.Op) (wire.Result, err
 			return c.Amend(ctx, wire.Amendment{Consumer: claim.UUID, Drop: []wire.Drop{drop}})
 		}
 		return c.Amend(ctx, wire.Amendment{Consumer: claim.UUID, Add: claim.Allocations})
+	case check.Place:
+		return place(ctx, c, a.Claims[0])
+	case check.MoveClaim:
+		return moveClaim(ctx, c, a)
 	case check.Wait:
 		return waitInQueue(ctx, c, a.Claims[0])
 	case check.Release:
@@ -218,7 +222,7 @@ func recordConsumers(o *check.Op, consumers ...wire.Consumer) error {
 		if !ok {
 			return &Unexpected{"an unknown consumer " + shown.UUID}
 		}
-		at := check.ConsumerState{Generation: int32(shown.Generation)} //nolint:gosec // small
+		at := check.ConsumerState{Generation: int32(shown.Generation), Conditions: conditionsOf(shown.Allocations)} //nolint:gosec // small
 		if len(shown.Allocations) > len(at.Held) {
 			return &Unexpected{fmt.Sprintf("%d allocations of %s", len(shown.Allocations), shown.UUID)}
 		}

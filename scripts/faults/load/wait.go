@@ -143,11 +143,14 @@ func waitInQueue(ctx context.Context, c *client.Client, claim check.ConsumerClai
 	}, waitFor, nil)
 }
 
-// notServed reports whether a wait ended without a claim. That outcome comes from the queue and not
-// from the log, so the model need not explain it. If a claim was made anyway, it shows up as an
+// notServed reports whether a wait ended without a claim, or a check.Place found that its consumer exists. That outcome
+// need not come from the log, so the model need not explain it. If a claim was made anyway, it shows up as an
 // unexplained change.
 func notServed(o *check.Op, err error) bool {
 	code := client.CodeOf(err)
+	if o.Kind == check.Place {
+		return code == wire.CodeConflict
+	}
 	return o.Kind == check.Wait && client.IsRejected(err) &&
 		(code == wire.CodeNothingFits || code == wire.CodeLimitExceeded || code == wire.CodeConflict)
 }
