@@ -4,6 +4,7 @@
 //	go run ./scripts/measure failover       how long writes, claims and locks stop when the leader is killed or paused; needs etcd in PATH
 //	go run ./scripts/measure watchers       1,000 watchers: the write rate that they follow, and their effect on others; needs etcd in PATH
 //	go run ./scripts/measure distance       latency with nodes in different sites
+//	go run ./scripts/measure evacuation     "drain --move" of 100 claims among 1,000 and 10,000 hosts
 //	go run ./scripts/measure -providers 1000000 large
 //	                                        trees of ten with two consumers per provider: memory, claims, a search,
 //	                                        the cost of snapshots, a joining node, a restart; takes minutes

@@ -44,12 +44,15 @@ func run() error {
 	flag.IntVar(&w.nodes, "nodes", 3, "number of nodes")
 	flag.DurationVar(&w.duration, "duration", 5*time.Second, "how long large and watchers write at a time")
 	flag.IntVar(&w.kills, "kills", 50, "how many times failover kills or pauses each leader")
-	flag.IntVar(&w.providers, "providers", 0, "how many providers large has (default 100000), or growth at its tenfold size (default 10000)")
+	flag.IntVar(&w.providers, "providers", 0, "how many providers large has (default 100000), or growth and evacuation at their tenfold size (default 10000)")
 	flag.IntVar(&w.watchers, "watchers", 1000, "how many watch at once, over all nodes")
 	flag.StringVar(&w.binary, "program", "", "a treenode to measure (default: that of this tree)")
 	flag.StringVar(&w.etcd, "etcd", "etcd", "the etcd that failover and watchers compare with, or none")
 	flag.Parse()
-	steps := map[string]func(context.Context, workload) error{"failover": measureFailover, "large": measureLarge, "watchers": measureWatchers, "distance": measureDistance, "growth": measureGrowth}
+	steps := map[string]func(context.Context, workload) error{
+		"failover": measureFailover, "large": measureLarge, "watchers": measureWatchers, "distance": measureDistance,
+		"growth": measureGrowth, "evacuation": measureEvacuation,
+	}
 	names := flag.Args()
 	if len(names) == 0 {
 		names = []string{"failover"}
@@ -59,7 +62,7 @@ func run() error {
 	}
 	for _, name := range names {
 		if steps[name] == nil {
-			return fmt.Errorf("no workload %q: distance, failover, growth, large or watchers", name)
+			return fmt.Errorf("no workload %q: distance, evacuation, failover, growth, large or watchers", name)
 		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
