@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,8 +27,15 @@ func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
 	if !slices.ContainsFunc(changes, func(c wire.Change) bool { return c.Kind == "aggregate" && names[cmp.Or(c.After, c.Before)] == "" }) {
 		return names
 	}
+	maps.Copy(names, s.AggregateNames())
+	return names
+}
+
+// AggregateNames maps the UUIDs of aggregates to their names, as far as it can read them.
+func (s *Session) AggregateNames() map[string]string {
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
 	defer cancel()
+	names := map[string]string{}
 	seen := 0
 	for a, err := range s.Aggregates(ctx, "") {
 		if seen++; err != nil || seen > maxAggregatesScanned {
