@@ -8,9 +8,6 @@ import (
 
 // This file counts claims on machines that many pools serve, without loading all pools for each machine.
 
-// sparePools is how many pools may run short before a count selects its pools again. Until then, enough of each kind remain.
-const sparePools = 16
-
 // hasManyPools reports whether it pays to omit pools from a count.
 func (v *machineView) hasManyPools() bool {
 	for _, pools := range v.sharedBy { //lint:sorted any one suffices
@@ -21,31 +18,43 @@ func (v *machineView) hasManyPools() bool {
 	return false
 }
 
-// enterWithFewPools is enter if there are many pools. It loads them all only if the first few would limit the machine's claims.
+// enterWithFewPools is enter if there are many pools. It loads more of them while they would limit the machine's claims.
 func (f *machineFiller) enterWithFewPools(top tree.Provider) bool {
 	v := f.view
-	f.omit = omission{shared: firstWithSpares}
+	f.omit, v.spares.doublings = omission{shared: firstWithSpares}, 0
 	if !v.enter(top, f.omit) {
 		return false
 	}
-	bounds, _ := v.upperBounds()
-	times, limitedByPools, poolsHaveTraits := slices.Min(bounds), false, false
+	times, limitedByPools := v.boundWithLoadedPools()
+	fits := times > 0 && v.satisfiable()
+	for fits && limitedByPools && len(v.spares.partlyLoaded) > 0 {
+		v.spares.doublings++
+		v.enter(top, f.omit)
+		times, limitedByPools = v.boundWithLoadedPools()
+	}
+	poolsHaveTraits := false
 	for nodeIdx := v.to; int(nodeIdx) < len(v.nodes); nodeIdx++ {
-		for c, bound := range bounds {
-			limitedByPools = limitedByPools || (bound == times && v.supplyOf(nodeIdx, int32(c)).present)
-		}
 		poolsHaveTraits = poolsHaveTraits || slices.ContainsFunc(v.requirementTests, func(test int32) bool { return v.passed(nodeIdx, test) })
 	}
-	fits := times > 0 && v.satisfiable()
 	// A machine that reaches a limit of its own has lost nothing by the claims of others on its pools.
 	hasOwnLimit := !limitedByPools && !poolsHaveTraits && (fits || times == 0)
 	f.contended = f.contended || (!hasOwnLimit && len(v.taken) > 0) || v.anyTaken(v.nodes[:v.to])
-	if limitedByPools && fits {
-		f.omit = omission{}
-		v.enter(top, f.omit)
-	}
 	f.roomsBefore = append(f.roomsBefore[:0], v.nodeRooms...)
 	return true
+}
+
+// boundWithLoadedPools returns how many times the request can fit at most, and whether more pools might raise that.
+func (v *machineView) boundWithLoadedPools() (times int64, limitedByPools bool) {
+	bounds, _ := v.upperBounds()
+	times = slices.Min(bounds)
+	for nodeIdx := v.to; int(nodeIdx) < len(v.nodes); nodeIdx++ {
+		for c, bound := range bounds {
+			if bound == times && v.supplyOf(nodeIdx, int32(c)).present {
+				return times, true
+			}
+		}
+	}
+	return times, false
 }
 
 // loadPoolsAgain loads the current machine with the pools that replace those which it has used up.
@@ -76,7 +85,7 @@ func (f *machineFiller) replaceShortPools() bool {
 		return false
 	}
 	f.shortPools = 0
-	clear(v.fewShared)
+	clear(v.spares.selected)
 	return true
 }
 

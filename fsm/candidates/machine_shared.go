@@ -49,6 +49,9 @@ func (v *machineView) sharedIn(aggregate tree.UUID, omit sharedOmission) []int32
 	if omit == 0 || len(all) <= maxMisses {
 		return all
 	}
+	if omit == firstWithSpares {
+		return v.sharedWithSpares(aggregate)
+	}
 	selection := sharedSelection{aggregate, omit}
 	if v.fewShared[selection] == nil {
 		v.fewShared[selection] = v.selectShared(all, omit)
@@ -63,7 +66,7 @@ func (v *machineView) selectShared(all []int32, omit sharedOmission) (few []int3
 	var key []byte
 	for _, i := range all {
 		p := v.sharing[i].provider
-		if _, distinct := slices.BinarySearch(v.walker.Distinct, p.Number()); distinct || (v.gpus != nil && p.HasClass(gpu.Class)) {
+		if v.isOnlyOfItsKind(p) {
 			few = append(few, i)
 			continue
 		}
@@ -75,9 +78,6 @@ func (v *machineView) selectShared(all []int32, omit sharedOmission) (few []int3
 		kind := kinds[string(key)]
 		if kind == nil {
 			kind = &poolKind{lacking: v.enoughOfKind(p)}
-			if omit == firstWithSpares {
-				kind.lacking += sparePools
-			}
 			kinds[string(key)] = kind
 		}
 		if kind.lacking > 0 {
@@ -92,6 +92,13 @@ func (v *machineView) selectShared(all []int32, omit sharedOmission) (few []int3
 		few = v.appendLargest(few, kind.all)
 	}
 	return few
+}
+
+// isOnlyOfItsKind reports whether the request can observe more of a sharing provider than appendKind records. Whether
+// it has a named id is the result of a test, so appendKind records that.
+func (v *machineView) isOnlyOfItsKind(p tree.Provider) bool {
+	_, distinct := slices.BinarySearch(v.distinctPools, p.Number())
+	return distinct || (v.gpus != nil && p.HasClass(gpu.Class))
 }
 
 // appendKind appends what the request can observe of a sharing provider: which tests it passes, and which amounts

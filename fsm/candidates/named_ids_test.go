@@ -73,3 +73,40 @@ func TestExplanationNamesTheHeldID(t *testing.T) {
 		}
 	}
 }
+
+// Each tenant has the same addresses in a space of its own. Each pool is a machine too.
+func TestNamedIDAmongManySpaces(t *testing.T) {
+	const tenants, stepsEach = 400, 20
+	lines := []string{"host host +1 VCPU=4"}
+	for i := range tenants {
+		lines = append(lines, fmt.Sprintf("net%d shares +1 CUSTOM_TENANT_%[1]d IPV4_ADDRESS=@10.0.0.1-10.0.0.9%%tenant%[1]d", i))
+	}
+	s := farmOf(t, lines...)
+	const address, fromOwnPool = "IPV4_ADDRESS=@10.0.0.5", "net300:IPV4_ADDRESS=@10.0.0.5"
+	for name, c := range map[string]struct {
+		choice *Choice
+		want   string
+	}{
+		"a trait of a named group":   {newClaim(web, groupOf("", "VCPU=1"), groupOf("nic", address, "CUSTOM_TENANT_300")), "host:VCPU=1 " + fromOwnPool},
+		"a trait of the whole claim": {newClaim(web, groupOf("", "VCPU=1 "+address, "CUSTOM_TENANT_300")), "host:VCPU=1 " + fromOwnPool},
+		"only the address":           {newClaim(web, groupOf("", address, "CUSTOM_TENANT_300")), fromOwnPool},
+		"no trait":                   {newClaim(web, groupOf("", "VCPU=1 "+address)), "invalid at groups[0].ids.IPV4_ADDRESS"},
+		"no host":                    {newClaim(web, groupOf("", "VCPU=5 "+address)), "no room"},
+	} {
+		c.choice.Request.MaxSteps = stepsEach * tenants
+		if got := outcomeOf(s, c.choice); got != c.want {
+			t.Errorf("%s: got %q, want %q within %d steps", name, got, c.want, c.choice.Request.MaxSteps)
+		}
+		if difference := compareExplanations(s, c.choice.Request); difference != "" {
+			t.Errorf("%s: %s", name, difference)
+		}
+		e, err := newMachineExplainer(s, &c.choice.Request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		host, _ := s.Find(tree.ByName("host"))
+		if e.examineMachine(host); len(e.view.nodes) > tenants/10 {
+			t.Errorf("%s: got %d nodes in the explanation of one host, want at most %d", name, len(e.view.nodes), tenants/10)
+		}
+	}
+}

@@ -60,22 +60,22 @@ func (r *Request) usableSpaces(s *tree.State, n namedAmount) (usable []string, e
 			own = f
 		}
 	}
+	undecided := slices.DeleteFunc(slices.Clone(own.pools), func(pool tree.Provider) bool { return !v.mayEverSupply(pool, own) })
+	own.acceptOnly(undecided)
 	machines := v.machines()
 	if !v.hasBelow { // its usual sources omit what only full pools can serve
 		machines.trees = &rootIter{plan: machines.trees.plan, parts: own.reach(s)}
 	}
-	isUndecided := func(pool tree.Provider) bool { return !slices.Contains(usable, n.spaceOf(pool)) }
-	for top, ok := machines.next(); ok && len(usable) < 2 && checker.work.step(); top, ok = machines.next() {
-		if !checker.mayEverFit(top) {
-			continue
-		}
-		for _, pool := range own.pools {
-			own.accept(func(p tree.Provider) bool { return p == pool })
-			if len(usable) < 2 && isUndecided(pool) && checker.work.step() && checker.mayEverFit(top) {
-				usable = append(usable, n.spaceOf(pool))
+	for top, ok := machines.next(); ok && len(undecided) > 0 && checker.work.step(); top, ok = machines.next() {
+		for len(undecided) > 0 && checker.mayEverFit(top) {
+			space := n.spaceOf(checker.usablePool(own))
+			if usable = append(usable, space); len(usable) == 2 {
+				undecided = nil
 			}
+			undecided = slices.DeleteFunc(undecided, func(pool tree.Provider) bool { return n.spaceOf(pool) == space })
+			own.acceptOnly(undecided)
+			clear(v.fewShared) // the kinds of the pools have changed
 		}
-		own.accept(isUndecided)
 	}
 	if checker.work.exhausted {
 		return nil, ErrTooHard
@@ -89,10 +89,48 @@ func (m *machineChecker) mayEverFit(top tree.Provider) bool {
 	if slices.ContainsFunc(v.rootFilters, func(f *traitFilter) bool { return !f.Check(top.Root()) }) {
 		return false
 	}
-	v.sumsValid = false
 	v.loadNodes(top, v.toDecide)
+	return m.loadedMayEverFit()
+}
+
+// loadedMayEverFit is mayEverFit for the nodes that are loaded.
+func (m *machineChecker) loadedMayEverFit() bool {
+	v := m.view
+	v.sumsValid = false
 	m.work.chargeVisits(len(v.nodes))
 	v.examine()
 	v.assume(InService)
 	return v.hasEnoughInTotal() && v.findOpenRequirements() && v.satisfiable()
+}
+
+// mayEverSupply reports whether a pool of f meets the conditions that its group has for the provider itself.
+func (v *machineView) mayEverSupply(pool tree.Provider, f *idFilter) bool {
+	for k := range v.kinds {
+		rejects := func(test int32) bool { return v.tests[test] != v.service && !v.tests[test].Check(pool) }
+		if slices.Contains(v.kinds[k].ids, f) && slices.ContainsFunc(v.kindTests[k], rejects) {
+			return false
+		}
+	}
+	return true
+}
+
+// usablePool returns one of the pools that f accepts, with which alone the loaded machine may ever fit. It must follow
+// a successful mayEverFit, and changes what f accepts.
+func (m *machineChecker) usablePool(f *idFilter) tree.Provider {
+	var pools []tree.Provider
+	for _, n := range m.view.nodes {
+		if f.Check(n.provider) {
+			pools = append(pools, n.provider)
+		}
+	}
+	for len(pools) > 1 { // one pool supplies the whole amount, so one of the halves suffices
+		half := len(pools) / 2
+		f.acceptOnly(pools[:half])
+		if m.loadedMayEverFit() {
+			pools = pools[:half]
+		} else {
+			pools = pools[half:]
+		}
+	}
+	return pools[0]
 }

@@ -130,6 +130,41 @@ func TestFitAmongManyPools(t *testing.T) {
 	}
 }
 
+// One site's addresses run out. Another site's don't, so only a bound shows that the count is exact.
+func TestFitAmongManyPoolsOfWhichSomeRunOut(t *testing.T) {
+	const cpus, stepsEach = 64, 60
+	host := func(site int) *testProvider {
+		return &testProvider{inventories: []testInventory{{class: "VCPU", total: cpus}}, traits: []string{computeNodeTrait}, aggregates: []int{site}}
+	}
+	pool := func(site int, addresses int64) *testProvider {
+		return &testProvider{inventories: []testInventory{{class: anAddress.Class, total: addresses}}, traits: []string{sharingTrait, "CUSTOM_A"}, aggregates: []int{site}}
+	}
+	for name, c := range map[string]struct {
+		addresses int64
+		group     Group
+	}{
+		"a few pools fill a host": {13, newGroup("", Resource{"VCPU", 1}, anAddress)},
+		"many pools fill a host":  {2, newGroup("", Resource{"VCPU", 1}, anAddress)},
+		"a required trait":        {13, Group{Resources: []Resource{{"VCPU", 1}, anAddress}, Required: [][]string{{"CUSTOM_A"}}}},
+	} {
+		var bytes [2]uint64
+		for i, size := range []int{200, 1600} {
+			s := world{}.addLike(host(0), "", size).addLike(pool(0, c.addresses), "", size).addLike(host(1), "", 1).addLike(pool(1, 250), "", 1).state(t)
+			r := onMachine(c.group)
+			r.MaxSteps = stepsEach * size
+			bytes[i] = allocatedBy(func() {
+				want := c.addresses*int64(size) + cpus
+				if got, err := Fit(s, &r); err != nil || got.Times != want || !got.Exact {
+					t.Errorf("%s, size %d: got %+v, %v; want exactly %d within %d steps", name, size, got, err, want, r.MaxSteps)
+				}
+			})
+		}
+		if bytes[1] > 20*bytes[0] {
+			t.Errorf("%s: got %d bytes for a size of 200 and %d for 1600, want at most 20 times as many", name, bytes[0], bytes[1])
+		}
+	}
+}
+
 // BenchmarkExplainAmongSharedPools measures the explanation for more than any of many different pools has.
 func BenchmarkExplainAmongSharedPools(b *testing.B) {
 	for _, n := range []uint32{400, 4000} {
