@@ -34,3 +34,21 @@ func TestFoundAddressLastsUntilConfigurationChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestFoundAddressDoesNotReturnWithTheConfiguredOne(t *testing.T) {
+	withLeader(t, func(t *testing.T, leader *testServer) {
+		s := raft.Server{ID: "b", Address: "first:1"}
+		configure := func(address raft.ServerAddress) {
+			if err := leader.raft.AddNonvoter(s.ID, address, 0, 0).Error(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		configure(s.Address)
+		leader.RecordAddress(s, "found:1")
+		configure("second:1")
+		configure(s.Address)
+		if got := leader.AddressOf(s); got != s.Address {
+			t.Errorf("got the address %s, want the configured %s", got, s.Address)
+		}
+	})
+}
