@@ -137,6 +137,37 @@ func TestUsersAmendmentLeavesReservationsAlone(t *testing.T) {
 	})
 }
 
+// The reserved hosts outnumber the attempts of an amendment, and come before the idle one.
+func TestUsersMovePassesManyReservations(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		const hosts = 22
+		nodes := start(t, 1, nil)
+		n := nodes[0]
+		createHosts(t, n, hosts, 2)
+		who := n.mustProposeAs(plainUser, memberHold(t, "host-0")).Effect.Consumers[0].UUID
+		var blockers []tree.UUID
+		var all sync.WaitGroup
+		for i := 1; i < hosts-1; i++ {
+			name := fmt.Sprint("host-", i)
+			blockers = append(blockers, n.mustProposeAs(plainUser, memberHold(t, name)).Effect.Consumers[0].UUID)
+			reserved, _ := n.read(cluster.Linearizable, 0).Tree.Find(tree.ByName(name))
+			waiter := vcpuQuestion(t, 2, 1)
+			waiter.Choice.Request.Below = reserved.UUID()
+			all.Go(func() { n.chooseUntilServed(waiter) })
+			awaitWaiting(t, nodes, i)
+		}
+		move := amendmentOf(t, who, candidates.Amendment{Move: &candidates.Move{}})
+		claim, _ := n.read(cluster.Linearizable, 0).Tree.FindConsumer(who)
+		move.Choice.Preconditions = []tree.Precondition{{Kind: tree.ConsumerGeneration, Consumer: who, Value: claim.Generation()}}
+		r, err := n.Choose(cluster.WithOrigin(t.Context(), plainUser), move)
+		if got, want := fmt.Sprint(n.amountsOf(who)), fmt.Sprintf("map[host-%d:1]", hosts-1); err != nil || got != want {
+			t.Errorf("got %s, %v, %v; want %s", got, r.Refused, err, want)
+		}
+		n.propose(command(t, tree.Release{Consumers: blockers}))
+		all.Wait()
+	})
+}
+
 // A reservation keeps an amount of a pool, and no particular id.
 func TestUserGetsNamedIDBesideAReservation(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -39,7 +39,7 @@ func TestSearchBesideQueueWaitsForASlot(t *testing.T) {
 	pr.searchesBesideQueue <- struct{}{}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := pr.searchBesideQueue(ended, &SchedulingRequest{}); errs.CodeIn(err) != errs.Deadline {
+	if _, err := pr.searchBesideQueue(ended, &SchedulingRequest{}, false); errs.CodeIn(err) != errs.Deadline {
 		t.Errorf("got %v, want the code %s", err, errs.Deadline)
 	}
 }
