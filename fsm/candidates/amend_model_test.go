@@ -111,6 +111,9 @@ type amending struct {
 	kept, source modelClaim
 	dropped      map[modelKey][]idset.ID
 	from         *testProvider
+	// hosts are the claim's, if it has several. The search is for home.
+	hosts []*testProvider
+	home  *testProvider
 }
 
 // room returns how much more of an inventory the claim can have.
@@ -145,7 +148,49 @@ func (a *amending) canSupply(p *testProvider, class string, ids []idset.ID) bool
 			}
 		}
 	}
-	return a.room(p, class) > 0 && !a.isCordoned(p) && (a.from == nil || !a.contains(a.from, p))
+	return a.room(p, class) > 0 && !a.isCordoned(p) && (a.from == nil || (!a.contains(a.from, p) && !a.joinsKept(p, class)))
+}
+
+func (a *amending) hostOf(p *testProvider) *testProvider {
+	if i := slices.IndexFunc(a.world, func(host *testProvider) bool { return host.isHost() && a.contains(host, p) }); i >= 0 {
+		return a.world[i]
+	}
+	return nil
+}
+
+// joinsKept reports whether the claim keeps a class on p, or on p's host if the move comes from outside that.
+func (a *amending) joinsKept(p *testProvider, class string) bool {
+	for key := range a.kept {
+		if key.class != class {
+			continue
+		}
+		host := a.hostOf(a.find(key.provider))
+		if key.provider == p.name || (host != nil && a.contains(host, p) && !a.contains(host, a.from)) {
+			return true
+		}
+	}
+	return false
+}
+
+// findHosts sets hosts and home. If a host is left, the others don't matter. order has the claim's inventories.
+func (a *amending) findHosts(order []modelKey) {
+	var all, left []*testProvider
+	for _, key := range order {
+		host := a.hostOf(a.find(key.provider))
+		if host != nil && a.source[key].amount > 0 {
+			left = append(left, host)
+		}
+		if host != nil && a.source[key].amount+a.kept[key].amount > 0 && !slices.Contains(all, host) {
+			all = append(all, host)
+		}
+	}
+	switch {
+	case len(all) < 2:
+	case left != nil:
+		a.home = left[0]
+	default:
+		a.hosts, a.home = all, all[0]
+	}
 }
 
 // machines returns the hosts and pools that can use all that is kept.
@@ -153,7 +198,9 @@ func (a *amending) machines() (all []*testProvider) {
 	for _, machine := range a.world {
 		ok := (machine.isHost() || machine.shares()) && (a.from == nil || !a.contains(a.from, machine))
 		for key := range a.kept {
-			ok = ok && a.serves(a.find(key.provider), machine)
+			p := a.find(key.provider)
+			isElsewhere := a.home != nil && !a.serves(p, a.home)
+			ok = ok && (isElsewhere || a.serves(p, machine))
 		}
 		if ok {
 			all = append(all, machine)
@@ -175,7 +222,8 @@ func (a *amending) fitsInPlace(res Resource, ids []idset.ID) bool {
 func (a *amending) fitsOn(machine *testProvider, res Resource, ids []idset.ID) bool {
 	var sum int64
 	for _, p := range a.world {
-		if a.canSupply(p, res.Class, ids) && a.serves(p, machine) {
+		servesAll := !slices.ContainsFunc(a.hosts, func(host *testProvider) bool { return !a.serves(p, host) })
+		if servesAll && a.canSupply(p, res.Class, ids) && a.serves(p, machine) {
 			if !a.contains(machine, p) {
 				sum = 0 // only the machine's own providers add up
 			}
@@ -268,13 +316,20 @@ func (a *amending) decide(c *Choice, order []modelKey) (wanted Group, ok bool) {
 			return wanted, false
 		}
 		a.kept[key] = modelPart{a.kept[key].amount + more.Amount, a.kept[key].ids}
+		order = append(slices.Clip(order), key)
 	}
+	a.findHosts(order)
 	if len(c.Request.Groups) > 0 {
 		wanted = c.Request.Groups[0]
 	}
 	moved := map[string]int64{}
 	for key, part := range a.source {
 		moved[key.class] += part.amount
+	}
+	if a.from != nil {
+		if wanted, ok = a.withoutRepeated(wanted, moved); !ok {
+			return wanted, false
+		}
 	}
 	for class, amount := range moved {
 		if !slices.ContainsFunc(wanted.Resources, func(res Resource) bool { return res.Class == class }) {
@@ -290,24 +345,37 @@ func (a *amending) decide(c *Choice, order []modelKey) (wanted Group, ok bool) {
 	})
 }
 
+// withoutRepeated removes the amounts of a move that are the claim's totals of classes of which a part stays. It reports
+// false if another amount of such a class differs from the moved part.
+func (a *amending) withoutRepeated(g Group, moved map[string]int64) (Group, bool) {
+	rest := Group{IDs: map[string][]idset.ID{}}
+	for _, res := range g.Resources {
+		var kept modelPart
+		for key, part := range a.kept {
+			if key.class == res.Class {
+				kept = modelPart{kept.amount + part.amount, append(kept.ids, part.ids...)}
+			}
+		}
+		ids := g.IDs[res.Class]
+		switch {
+		case kept.amount == 0 || res.Amount == moved[res.Class]:
+			rest.Resources = append(rest.Resources, res)
+			if ids != nil {
+				rest.IDs[res.Class] = ids
+			}
+		case res.Amount != kept.amount+moved[res.Class], ids != nil && !slices.Contains(kept.ids, ids[0]):
+			return rest, false
+		}
+	}
+	return rest, true
+}
+
 // mayGetDroppedID reports whether the amendment drops an id of a class, and adds to that class.
 func (a *amending) mayGetDroppedID(c *Choice, wanted Group) bool {
 	for key := range a.dropped {
 		isFound := slices.ContainsFunc(wanted.Resources, func(res Resource) bool { return res.Class == key.class })
 		if isFound || slices.ContainsFunc(c.Amend.Add, func(p Part) bool { return p.Class == key.class }) {
 			return true
-		}
-	}
-	return false
-}
-
-// mayRepeatMigration reports whether a move keeps its source, and the claim has one of its classes elsewhere too.
-func (a *amending) mayRepeatMigration(c *Choice) bool {
-	for moved := range a.source {
-		for key := range a.kept {
-			if key.class == moved.class && !a.find(key.provider).shares() {
-				return c.Amend.Move.KeepSource
-			}
 		}
 	}
 	return false
@@ -395,7 +463,7 @@ func (m *amendModel) randomAmendment(rng *rand.Rand, who tree.UUID, order []mode
 		c.Amend.Add = []Part{{Provider: p.name, Class: p.inventories[0].class, Amount: 1}}
 	}
 	if rng.IntN(3) == 0 {
-		c.Amend.Move = &Move{KeepSource: rng.IntN(6) == 0}
+		c.Amend.Move = &Move{KeepSource: rng.IntN(6) == 0, Forget: true}
 		if p := m.find(own().provider); rng.IntN(4) == 0 && p.parent != "" {
 			c.Amend.Move.From = []string{p.name, p.parent}[rng.IntN(2)]
 		}
@@ -417,6 +485,7 @@ func (m *amendModel) randomAmendment(rng *rand.Rand, who tree.UUID, order []mode
 }
 
 // An amendment succeeds exactly if the model finds a way. It then changes what it was asked to, and nothing else.
+// The model knows only sums. Shapes, conditions and the end of a migration are for TestClaimsKeepMeetingTheirQuestions.
 func TestAmendmentsMatchModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 	outcomes := map[string]int{}
@@ -450,7 +519,6 @@ func TestAmendmentsMatchModel(t *testing.T) {
 			noRoom, isNoRoom := errors.AsType[*NoRoom](err)
 			switch {
 			case isRejected && rejected.Code == tree.CodeInvalid && a.mayGetDroppedID(c, wanted):
-			case isRejected && rejected.Field == "move.keep_source" && a.mayRepeatMigration(c):
 			case (err == nil) != possible, err != nil && !isRejected && !isNoRoom:
 				t.Fatalf("%s: got the error %v, want success = %t", describe(), err, possible)
 			case isNoRoom:
@@ -466,7 +534,9 @@ func TestAmendmentsMatchModel(t *testing.T) {
 					t.Fatalf("%s: the result is %v: %v", describe(), got, err)
 				}
 				outcomes[fmt.Sprintf("moved = %t, named = %t", c.Amend.Move != nil, len(wanted.IDs) > 0)]++
-				s, m.claims[who] = next, got
+				if c.Amend.Move == nil || !c.Amend.Move.KeepSource {
+					s, m.claims[who] = next, got
+				}
 			}
 			for other, want := range m.claims {
 				if got, _ := modelClaimOf(s, other); fmt.Sprint(got) != fmt.Sprint(want) {

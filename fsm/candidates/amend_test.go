@@ -19,7 +19,13 @@ func inventoryOf(class string, total int64, ids idset.Ranges) tree.InventoryOf {
 // for those traits, another trait, +N for an aggregate, CLASS=TOTAL, or CLASS=@RANGES with an optional %SPACE.
 func farmOf(t testing.TB, lines ...string) *tree.State {
 	t.Helper()
-	s := tree.New().WithRules(tree.RulesNewest)
+	return farmAt(t, tree.RulesNewest, lines...)
+}
+
+// farmAt is farmOf for a version of the rules.
+func farmAt(t testing.TB, rules tree.Rules, lines ...string) *tree.State {
+	t.Helper()
+	s := tree.New().WithRules(rules)
 	var ops []tree.Op
 	for i, line := range lines {
 		words := strings.Fields(line)
@@ -53,6 +59,8 @@ func farmOf(t testing.TB, lines ...string) *tree.State {
 				traits = append(traits, computeNodeTrait)
 			case word == "shares":
 				traits = append(traits, sharingTrait)
+			case !strings.HasPrefix(word, "CUSTOM_"):
+				traits = append(traits, word)
 			default:
 				ops, traits = append(ops, tree.CreateTrait{Trait: word}), append(traits, word)
 			}
@@ -186,16 +194,16 @@ func TestAmendmentPlaces(t *testing.T) {
 			"also if no machine can use the whole claim", "a0:PCPU=1 b0:PCPU=1", "",
 			amendment(web, Amendment{Add: partsOf("lab1:CUSTOM_PORT=1")}, groupOf("", "CUSTOM_PORT=@100")), "a0:PCPU=1 b0:PCPU=1 lab1:CUSTOM_PORT=@100+101",
 		},
-		{"an id that it has", "net1:IPV4_ADDRESS=@10.1.0.3", "", find("IPV4_ADDRESS=@10.1.0.3"), "capacity_exceeded at groups[0].ids.IPV4_ADDRESS"},
+		{"an id that it has", "net1:IPV4_ADDRESS=@10.1.0.3", "", find("IPV4_ADDRESS=@10.1.0.3"), "capacity_exceeded at find.groups[0].ids.IPV4_ADDRESS"},
 		{"a shared pool below the host stays", "a0:PCPU=1 nfs:DISK_GB=5", "", move(""), "nfs:DISK_GB=5 b0:PCPU=1"},
 		{"and is not dropped with it", "a0:PCPU=1 nfs:DISK_GB=5", "", amendment(web, Amendment{Drop: []Part{{Provider: "big1"}}}), "nfs:DISK_GB=5"},
-		{"all parts of a host move", "a0:PCPU=1 gpu-a0:PGPU=1 a1:PCPU=2 gpu-a1:PGPU=1", "", move(""), "b0:PCPU=3 gpu-b0:PGPU=1 gpu-b1:PGPU=1"},
+		{"all parts of a host move", "a0:PCPU=1 gpu-a0:PGPU=1 a1:PCPU=2 gpu-a1:PGPU=1", "", amendment(web, Amendment{Move: &Move{Forget: true}}), "b0:PCPU=3 gpu-b0:PGPU=1 gpu-b1:PGPU=1"},
 		{"a group replaces a moved amount", "a0:PCPU=1", "", move("", groupOf("cpus", "PCPU=5")), "b0:PCPU=5"},
 		{"a GPU moves within its host", "a0:PCPU=1 gpu-a0:PGPU=1", "", move("gpu-a0"), "a0:PCPU=1 gpu-a1:PGPU=1"},
-		{"a migration is not repeated", "a0:PCPU=1 b0:PCPU=1", "", migrate("big1"), "invalid at move.keep_source"},
-		{"nor with the target's other GPU", "gpu-a0:PGPU=1 gpu-b0:PGPU=1", "", migrate("big1"), "invalid at move.keep_source"},
+		{"one of two servers does not migrate to the other", "a0:PCPU=1 b0:PCPU=1", "", migrate("big1"), "no room"},
+		{"nor to its other GPU", "gpu-a0:PGPU=1 gpu-b0:PGPU=1", "", migrate("big1"), "no room"},
 		{"a GPU migrates within its host", "gpu-b0:PGPU=1 b0:PCPU=1", "", migrate("gpu-b0"), "gpu-b0:PGPU=1 b0:PCPU=1 gpu-b1:PGPU=1"},
-		{"a move may join two parts", "a0:PCPU=1 b0:PCPU=1", "", move("big1"), "b0:PCPU=2"},
+		{"a move may unite different classes", "gpu-a0:PGPU=1 b0:PCPU=1", "", move("big1"), "b0:PCPU=1 gpu-b0:PGPU=1"},
 		{"among things, a move does not guess", bench, "", move(""), "invalid at move.from"},
 		{"a kept lab stays above the bench", bench, "", move("bench2a"), "lab2:CUSTOM_PORT=@200 bench2b:CUSTOM_BENCH=1"},
 		{"even if it is full", bench, "bench2b:CUSTOM_BENCH=1", move("bench2a"), "no room"},

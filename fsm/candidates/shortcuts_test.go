@@ -57,6 +57,9 @@ var fieldVariations = map[string]variation{
 	"Choice.Details":   func(_ *rand.Rand, c *Choice, _ tree.UUID) { c.Details.Host = "a" },
 	"Choice.Level":     func(_ *rand.Rand, c *Choice, _ tree.UUID) { c.Level = "rack" },
 	"Choice.Together":  func(_ *rand.Rand, c *Choice, _ tree.UUID) { c.Level, c.Together = "rack", true },
+	"Choice.Remember": func(_ *rand.Rand, c *Choice, _ tree.UUID) {
+		c.Remember, c.Request.Groups[0].Forbidden = true, []string{"CUSTOM_B"}
+	},
 
 	"ConsumerClaim.Consumer": nil, "ConsumerClaim.Allocations": nil,
 	"ConsumerClaim.Project": func(rng *rand.Rand, c *Choice, _ tree.UUID) { c.Consumers[0].Project = validOrNot(rng) },

@@ -113,7 +113,7 @@ func Parse(text string) Set {
 	return s
 }
 
-// String returns the stored form, which may exceed MaxBytes; see Limited.
+// String returns the stored form, which may exceed MaxBytes.
 func (s Set) String() string {
 	var b strings.Builder
 	for i, w := range s {
@@ -125,16 +125,13 @@ func (s Set) String() string {
 	return b.String()
 }
 
-// Limited returns s if its stored form has at most MaxBytes. Otherwise it replaces all words but Side with TooMany.
-func (s Set) Limited() Set {
-	size := len(s) - 1
+// Size returns the length of the stored form.
+func (s Set) Size() int {
+	size := max(0, len(s)-1)
 	for _, w := range s {
 		size += len(w)
 	}
-	if size <= MaxBytes {
-		return s
-	}
-	return s.Only(Side).With(TooMany.Word())
+	return size
 }
 
 // With returns the set with the given words too. If a set may have only one word of a key, the last one given counts.
