@@ -141,11 +141,14 @@ func TestFitAmongManyPoolsOfWhichSomeRunOut(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		addresses int64
+		elsewhere int64 // how many fit in the other site
 		group     Group
 	}{
-		"a few pools fill a host": {13, newGroup("", Resource{"VCPU", 1}, anAddress)},
-		"many pools fill a host":  {2, newGroup("", Resource{"VCPU", 1}, anAddress)},
-		"a required trait":        {13, Group{Resources: []Resource{{"VCPU", 1}, anAddress}, Required: [][]string{{"CUSTOM_A"}}}},
+		"a few pools fill a host": {13, cpus, newGroup("", Resource{"VCPU", 1}, anAddress)},
+		"many pools fill a host":  {2, cpus, newGroup("", Resource{"VCPU", 1}, anAddress)},
+		"only addresses":          {4, 250, newGroup("", anAddress)},
+		"pairs of addresses":      {4, 250, newGroup("nic", Resource{anAddress.Class, 2})},
+		"a required trait":        {13, cpus, Group{Resources: []Resource{{"VCPU", 1}, anAddress}, Required: [][]string{{"CUSTOM_A"}}}},
 	} {
 		var bytes [2]uint64
 		for i, size := range []int{200, 1600} {
@@ -153,7 +156,7 @@ func TestFitAmongManyPoolsOfWhichSomeRunOut(t *testing.T) {
 			r := onMachine(c.group)
 			r.MaxSteps = stepsEach * size
 			bytes[i] = allocatedBy(func() {
-				want := c.addresses*int64(size) + cpus
+				want := (c.addresses*int64(size) + c.elsewhere) / r.totalsByClass()[anAddress.Class]
 				if got, err := Fit(s, &r); err != nil || got.Times != want || !got.Exact {
 					t.Errorf("%s, size %d: got %+v, %v; want exactly %d within %d steps", name, size, got, err, want, r.MaxSteps)
 				}
