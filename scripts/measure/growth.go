@@ -89,7 +89,11 @@ func growthRows(ctx context.Context, w workload, calls int, sizes ...int) ([]*gr
 
 // selectRows returns the rows of a shape whose names contain all of the words.
 func selectRows(s shape, words []string) (rows []*growthRow) {
-	for _, f := range slices.Concat(features, s.features) {
+	all := s.features
+	if !s.special {
+		all = slices.Concat(features, all)
+	}
+	for _, f := range all {
 		r := &growthRow{shape: s.name, feature: f}
 		if !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(r.name(), word) }) {
 			rows = append(rows, r)

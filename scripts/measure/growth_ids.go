@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/treenode/treenode/client"
@@ -20,6 +21,10 @@ var poolFeatures = []feature{
 	claim("that names an id", `"question":{"groups":[{"resources":{"$CLASS":1},"ids":{"$CLASS":[2]}}]}`),
 	requests("HTTP", "an id's pool and holder", "GET /v1/providers?id=1", "GET /v1/consumers?holding=1"),
 	requests("HTTP", "an id's history", "GET /v1/history?of=id:1"),
+	{"HTTP", "an id's history, for a user", func(ctx context.Context, s *site) error {
+		_, _, err := sendAs(ctx, "user-0:project-0", "user", http.MethodGet, s.url+"/v1/history?of=id:1", "")
+		return err
+	}},
 	requests("HTTP", "a page of free ranges", "GET /v1/providers/$AREA/inventories?free_ids=true"),
 	handOver("HTTP", "queue for another class", "CUSTOM_SEAT", requests("", "", "GET /v1/queue")),
 

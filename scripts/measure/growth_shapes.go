@@ -44,6 +44,8 @@ type shape struct {
 	busy bool
 	// features run only on this shape.
 	features []feature
+	// special means that only its own features run on it.
+	special bool
 }
 
 var shapes = []shape{
@@ -75,6 +77,9 @@ var shapes = []shape{
 		l.last().Inventories["CUSTOM_VLAN"] = wire.Inventory{Total: int64(n), MaxUnit: 999, IDs: fmt.Sprintf("1-%d", n)}
 	}},
 	{name: "subnets", class: "VCPU", features: subnetFeatures, add: addSubnets},
+	{name: "tenants", class: "VCPU", features: tenantFeatures, special: true, add: addTenants},
+	{name: "sites", class: "VCPU", features: siteFeatures, special: true, add: addSites},
+	{name: "row", class: "CUSTOM_THING", features: rowFeatures, special: true, add: addRow},
 	{name: "labs", class: "CUSTOM_BENCH", add: func(l *layout, n int) {
 		for range n / 5 {
 			lab := l.add("area", "top", "CUSTOM_WATT", 1000, "CUSTOM_AREA")

@@ -21,7 +21,14 @@ func TestGrowthRunsEveryRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows, err := growthRows(t.Context(), w, 1, 100)
-	if want := len(shapes)*len(features) + len(poolFeatures) + len(subnetFeatures); err != nil || len(rows) != want {
+	want := 0
+	for _, s := range shapes {
+		want += len(s.features)
+		if !s.special {
+			want += len(features)
+		}
+	}
+	if err != nil || len(rows) != want {
 		t.Fatalf("got %d rows and the error %v, want %d rows", len(rows), err, want)
 	}
 	for _, r := range rows {

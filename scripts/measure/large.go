@@ -180,13 +180,19 @@ func (f *forest) search(ctx context.Context, cluster *stage.Cluster, size string
 
 // send sends a request to either API. Any status but a success is also an error.
 func send(ctx context.Context, method, url, body string) (response string, status int, err error) {
+	return sendAs(ctx, "admin", "admin", method, url, body)
+}
+
+// sendAs is send for any user and role. The node must not authenticate its callers.
+func sendAs(ctx context.Context, user, role, method, url, body string) (response string, status int, err error) {
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return "", 0, err
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("OpenStack-API-Version", "placement 1.39")
-	r.Header.Set("X-Auth-Token", "admin")
+	r.Header.Set("X-Auth-Token", user)
+	r.Header.Set("X-Roles", role)
 	a, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return "", 0, err
