@@ -98,7 +98,7 @@ func TestNamedIDAmongManySpaces(t *testing.T) {
 			t.Errorf("%s: got %q, want %q within %d steps", name, got, c.want, c.choice.Request.MaxSteps)
 		}
 		if difference := compareExplanations(s, c.choice.Request); difference != "" {
-			t.Errorf("%s: %s", name, difference)
+			t.Errorf("%s, with and without omitted pools: %s", name, difference)
 		}
 		e, err := newMachineExplainer(s, &c.choice.Request)
 		if err != nil {
