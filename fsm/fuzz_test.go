@@ -54,6 +54,9 @@ func FuzzDecodeCommand(f *testing.F) {
 	for _, p := range goldenSeeds(f, "precondition_") {
 		f.Add(append(append(append(id[:], 1), p...), 0))
 	}
+	for _, command := range goldenSeeds(f, "command_") {
+		f.Add(command)
+	}
 	all, err := fullCommand(f).Encode()
 	if err != nil {
 		f.Fatal(err)
@@ -120,10 +123,14 @@ func FuzzApply(f *testing.F) {
 		id := requestID(start, 1)
 		f.Add(EncodeBatch(start, [][]byte{append(append(id[:], 0, 1), op...)}))
 	}
+	withConditions := tree.Claim{Consumers: []tree.ConsumerClaim{claimNeeding(1, "spare", "VCPU", "anchor=x|trait=A below=host trait=B|C")}}
+	f.Add(EncodeBatch(start, [][]byte{encoded(f, requestID(start, 1<<20), txn(withConditions))}))
 	j := newTestLog(f, nil)
 	j.seedState()
-	base := snapshot(f, j.m.View())
-	f.Fuzz(func(t *testing.T, b []byte) {
+	oldest := snapshot(f, j.m.View())
+	j.level(Level)
+	newest := snapshot(f, j.m.View())
+	apply := func(t *testing.T, base, b []byte) {
 		m := New(nil)
 		if err := m.Restore(bytes.NewReader(base), tree.RunInline); err != nil {
 			t.Fatal(err)
@@ -144,6 +151,10 @@ func FuzzApply(f *testing.F) {
 				t.Error(err)
 			}
 		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		apply(t, oldest, b)
+		apply(t, newest, b)
 	})
 }
 

@@ -237,6 +237,12 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v", name, back, err)
 		}
 	}
+	withConditions := Command{RequestID: requestID(start, 96), Txn: goldenTxnWithConditions()}
+	for name, b := range map[string][]byte{"command_conditions": encoded(t, withConditions.RequestID, withConditions.Txn), "command_conditions_packed": packed(t, withConditions)} {
+		if back, err := DecodeCommand(checked(t, name, b)); err != nil || !reflect.DeepEqual(back, withConditions) {
+			t.Errorf("%s is read as %+v, %v", name, back, err)
+		}
+	}
 	checked(t, "entry_batch", EncodeBatch(start, commands))
 	checked(t, "entry_empty", EncodeBatch(start, nil))
 	mark := checked(t, "entry_mark", EncodeMark(start))
@@ -295,7 +301,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewWithTombstones(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithHeartbeats(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewWithTombstones(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_conditions": smallViewWithConditions(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithHeartbeats(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want), tree.RunInline)
 		if err != nil {

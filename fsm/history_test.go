@@ -223,6 +223,9 @@ func (h *history) allocation() tree.AllocationOf {
 			a.Class = i.Class
 		}
 	}
+	if h.level >= LevelConditions && h.r.Intn(2) == 0 {
+		a.Conditions = pick(h.r, "trait=CUSTOM_A", "side=source splittable", "below="+uuid(1).String(), "spread=RACK|"+uuid(1).String(), tree.NoConditions)
+	}
 	return a
 }
 
