@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -218,5 +219,32 @@ func TestIDsCountAsGrowth(t *testing.T) {
 	}
 	if want := maxLeasedIDs/1000 + 1; leases != want {
 		t.Errorf("%d leased claims of 1000 ids have passed, want %d", leases, want)
+	}
+}
+
+func TestConditionsCountAsGrowth(t *testing.T) {
+	claim := func(consumer int, conditions string, classes ...string) tree.Op {
+		op := claimOf(classes[0], consumer)
+		op.Consumers[0].Allocations = nil
+		for _, class := range classes {
+			op.Consumers[0].Allocations = append(op.Consumers[0].Allocations, tree.AllocationOf{Provider: host, Class: class, Amount: 1, Conditions: conditions})
+		}
+		return op
+	}
+	long := "group=" + strings.Repeat("x", maxLeasedConditionBytes/2)
+	s := apply(t, newState(t).WithRules(tree.RulesConditions), claim(1, "group=ab", "VCPU"))
+	for name, c := range map[string]struct {
+		txn  tree.Txn
+		want bool
+	}{
+		"inherited conditions":   {txnOf(claim(1, "", "VCPU")), true},
+		"shorter ones":           {txnOf(claim(1, "group=a", "VCPU")), true},
+		"longer ones":            {txnOf(claim(1, "group=abc", "VCPU")), false},
+		"a lease with some":      {txnOf(claim(2, long, "VCPU"), leaseOf(2)), true},
+		"a lease with very many": {txnOf(claim(2, long, "VCPU", "CUSTOM_LOCK"), leaseOf(2)), false},
+	} {
+		if got := new(Guard).Exempt(s, 2, c.txn); got != c.want {
+			t.Errorf("%s: Exempt() = %v, want %v", name, got, c.want)
+		}
 	}
 }

@@ -31,13 +31,22 @@ func (d *decoder) count(size uintptr) *wire.Error {
 // entryBytes estimates what the next entry adds to a map. The first one allocates a whole
 // group of entries, and a large map is about half empty.
 func entryBytes(m reflect.Value) uintptr {
-	const groupSize = 8
-	entry := m.Type().Key().Size() + m.Type().Elem().Size()
+	const (
+		groupSize = 8
+		// A map allocates a larger element separately, and has a pointer to it.
+		maxInlineBytes = 128
+		pointerBytes   = 8
+	)
+	inline, separate := m.Type().Elem().Size(), uintptr(0)
+	if inline > maxInlineBytes {
+		inline, separate = pointerBytes, inline
+	}
+	entry := m.Type().Key().Size() + inline
 	switch {
 	case m.Len() == 0:
-		return groupSize * entry
+		return groupSize*entry + separate
 	case m.Len() < groupSize:
-		return 0
+		return separate
 	}
-	return 2 * entry
+	return 2*entry + separate
 }
