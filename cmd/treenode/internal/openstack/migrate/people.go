@@ -94,7 +94,7 @@ func (p *planner) liftUserLimits() {
 // mayWrite reports whether the import may claim a consumer or change its end.
 func (p *planner) mayWrite(want Consumer) bool {
 	have, ok := p.targetConsumers[want.UUID]
-	return !ok || !sameConsumer(want, have) || p.expiryUpdateOps(&want, &have) != nil
+	return !ok || !p.sameConsumer(want, have) || p.expiryUpdateOps(&want, &have) != nil
 }
 
 // setUserLimits is setLimits for users.

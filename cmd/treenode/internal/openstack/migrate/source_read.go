@@ -412,7 +412,7 @@ const typeNone = "unknown"
 
 // contents assembles the result of all passes.
 func (r *sourceReader) contents(classes, traits []string) (*Contents, error) {
-	c := &Contents{ResourceClasses: classes, Traits: traits}
+	c := &Contents{ResourceClasses: classes, Traits: traits, HidesConditions: true}
 	for _, u := range r.order {
 		if p, ok := r.providers[u]; ok {
 			c.Providers = append(c.Providers, p)
