@@ -53,7 +53,7 @@ func ConsumerWithHold(h wire.Hold) wire.Consumer {
 		Until: h.Until, GraceUntil: h.GraceUntil, StopsAt: h.StopsAt, LeaseSeconds: h.LeaseSeconds, Fence: h.Fence, Details: h.Details,
 	}
 	for _, a := range h.Allocations {
-		c.Allocations = append(c.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources, IDs: a.IDs})
+		c.Allocations = append(c.Allocations, wire.Allocation{Provider: a.Provider, Resources: a.Resources, IDs: a.IDs, Conditions: a.Conditions})
 	}
 	return c
 }
