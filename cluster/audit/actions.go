@@ -54,7 +54,7 @@ func summarize(values []Value) []string {
 		actions[allocationAction(from, to)] = true
 	}
 	actions[released] = len(lost) > 0
-	actions[changed] = exchangesIDs(values)
+	actions[changed] = exchangesIDs(values) || changesOnlyConditions(values)
 	for _, v := range values {
 		if createdOrRemoved[v.Provider] && v.Consumer == "" {
 			continue
@@ -98,6 +98,20 @@ func exchangesIDs(values []Value) bool {
 		case v.Kind == string(tree.ChangedAllocation):
 			resized[allocation] = true
 		case v.Kind == string(tree.ChangedID) && !resized[allocation]:
+			return true
+		}
+	}
+	return false
+}
+
+// changesOnlyConditions reports whether a consumer has other conditions, but the same amounts.
+func changesOnlyConditions(values []Value) bool {
+	resized := "" // a consumer's values are adjacent, and its allocations precede its conditions
+	for _, v := range values {
+		switch {
+		case v.Kind == string(tree.ChangedAllocation):
+			resized = v.Consumer
+		case v.Kind == string(tree.ChangedConditions) && v.Consumer != resized:
 			return true
 		}
 	}

@@ -30,7 +30,8 @@ var TxnOps = []txnPart{
 	{"set_resources", "replace all named devices of a provider", "\n    provider: host-1\n    resources: {PCI_DEVICE: [{identifier: '0000:3b:00.0', metadata: slot-1}]}"},
 	{"add_resources", "add named devices to a provider", "{provider: host-1, resources: {PCI_DEVICE: [{identifier: 'sn-1'}]}}"},
 	{"remove_resources", "remove named devices from a provider", "{provider: host-1, resources: {PCI_DEVICE: [{identifier: 'sn-1'}]}}"},
-	{"claim", "replace the claims of consumers", "\n    consumers:\n    - uuid: " + exampleConsumer + "\n      allocations: [{provider: host-1, resources: {VCPU: 2}}]"},
+	{"claim", "replace the claims of consumers; conditions are optional", "\n    consumers:\n    - uuid: " + exampleConsumer +
+		"\n      allocations:\n      - {provider: host-1, resources: {VCPU: 2}, conditions: {VCPU: {traits: [HW_CPU_X86_AVX2]}}}"},
 	{"release", "release the claims of consumers", "{consumers: [" + exampleConsumer + "]}"},
 	{"reshape", "replace inventories and claims together", "\n    inventories: {host-1: {VCPU: {total: 32}}}\n    consumers:\n    - uuid: " +
 		exampleConsumer + "\n      allocations: [{provider: host-1, resources: {VCPU: 4}}]"},
