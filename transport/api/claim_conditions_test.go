@@ -101,6 +101,27 @@ func TestClaimIsWrittenAsItWasRead(t *testing.T) {
 	}
 }
 
+func TestAdditionStatesConditions(t *testing.T) {
+	l := newAmendLab(t)
+	add := func(conditions string) string {
+		return l.amend("ann", 1, `"add": [{"provider": "host-1", "resources": {"VCPU": 1}, "conditions": {"VCPU": `+conditions+`}}]`)
+	}
+	add(`{"avoid": ["host-2"], "side": "source"}`)
+	other, _ := l.node.View().Tree.Find(tree.ByName("host-2"))
+	if diff := cmp.Diff(wire.Conditions{Avoid: []string{other.UUID().String()}}, l.allocationsOf(1)[0].Conditions["VCPU"]); diff != "" {
+		t.Errorf("the conditions differ (-want +got):\n%s", diff)
+	}
+	for conditions, want := range map[string]string{`{"below": "nowhere"}`: "", `{"traits": [""]}`: ".traits[0]"} {
+		if got, want := add(conditions), "invalid amend.add[0].conditions.VCPU"+want; got != want {
+			t.Errorf("%s: got %q, want %q", conditions, got, want)
+		}
+	}
+	add(`{}`)
+	if got := l.allocationsOf(1)[0].Conditions; got != nil {
+		t.Errorf("after an empty object: got %+v, want no conditions", got)
+	}
+}
+
 func TestInvalidConditionsNameTheirField(t *testing.T) {
 	l := newStoredLab(t)
 	for conditions, want := range map[string]string{
@@ -159,8 +180,13 @@ func TestConditionsWaitForTheirLevel(t *testing.T) {
 	view := *l.node.View()
 	view.Tree = view.Tree.WithRules(tree.RulesSpaces)
 	l.s = newTestServer(t, viewNode{l.node, &view}, Config{Auth: l})
-	if text := l.want(503, "olga", "POST /v1/txn?dry_run=true", txnOf(claimNeeding(1, `{"traits": ["A"]}`))); !strings.Contains(text, "format level 15") {
-		t.Errorf("got %s, want the level that the request needs", text)
+	for route, body := range map[string]string{
+		"POST /v1/txn?dry_run=true": txnOf(claimNeeding(1, `{"traits": ["A"]}`)),
+		"POST /v1/claims":           amendBody(1, `"add": [{"provider": "other", "resources": {"VCPU": 1}, "conditions": {"VCPU": {}}}]`),
+	} {
+		if text := l.want(503, "olga", route, body); !strings.Contains(text, "format level 15") {
+			t.Errorf("%s: got %s, want the level that the request needs", route, text)
+		}
 	}
 }
 
