@@ -109,6 +109,35 @@ func TestArrayIndexIsSetOrWarnedOf(t *testing.T) {
 	}
 }
 
+func TestPassedValueDoesNotReplaceDefaultIndex(t *testing.T) {
+	inHome(t, nil)
+	for script, want := range map[string]bool{
+		"fold=${V:-0}; train $fold":         false,
+		": ${V:=0}; train $V":               false,
+		"echo $V; train ${V:-0}":            false,
+		"fold=$V; train ${fold:-0}":         false,
+		`if [ -n "$V" ]; then train $V; fi`: false,
+		`i = os.getenv("V", 0)`:             false,
+		"train $V":                          true,
+		"fold=$V; train $fold":              true,
+		"train ${V:?}":                      true,
+		`i = int(os.environ["V"])`:          true,
+	} {
+		for _, inArgument := range []bool{true, false} {
+			text := strings.ReplaceAll(script, "V", IndexVariable)
+			if !inArgument {
+				text += "\nevaluate $TREENODE_EACH_SEED"
+			}
+			job := scriptJob(text)
+			job.TaskVariable, job.HasIndex = "TREENODE_EACH_SEED", true
+			job.Placeholders = []Placeholder{{Name: "seed", Variable: job.TaskVariable, IsUsed: inArgument}}
+			if got := Check(job); (got.IndexNames != nil) != want || got.Refusal != nil {
+				t.Errorf("%q: got the indexes %q and the refusal %v, want an index: %t, and no refusal", text, got.IndexNames, got.Refusal, want)
+			}
+		}
+	}
+}
+
 func TestScriptAfterCdIsReadButNotRefused(t *testing.T) {
 	inHome(t, map[string]string{"task.sh": "train runs/$" + IndexVariable})
 	for dir, want := range map[string]bool{"~": true, ".": true, "$PWD": true, "other": false, "$1": false, "$1/..": false} {

@@ -104,6 +104,11 @@ func (c *checker) notePassed(text []byte) {
 	}
 }
 
+// isPassed reports whether an argument or a script has taken the value of p.
+func (c *checker) isPassed(p Placeholder) bool {
+	return p.IsUsed || slices.Contains(c.passed, p.Variable)
+}
+
 // placeholders refuses a script if it has a placeholder, which is replaced only in arguments. If the value reaches the
 // job in another way, and the braces may be meant for a program, that is only a warning.
 func (c *checker) placeholders(at place, text []byte) {
@@ -112,11 +117,10 @@ func (c *checker) placeholders(at place, text []byte) {
 	}
 	file, _ := parseLeniently(text, syntax.LangBash)
 	for _, p := range c.job.Placeholders {
-		isPassed := p.IsUsed || slices.Contains(c.passed, p.Variable)
 		for _, o := range occurrences(file, "{"+p.Name+"}") {
 			at.line = o.line
 			const format = `%s has {%s}, which is not replaced in a script. Write "$%s" instead`
-			if isPassed && (at.isNested || o.quoting >= singleQuoted || isListed(templatePrograms+" echo printf", o.program)) {
+			if c.isPassed(p) && (at.isNested || o.quoting >= singleQuoted || isListed(templatePrograms+" echo printf", o.program)) {
 				c.warn(p.Variable, format, at, p.Name, p.Variable)
 			} else {
 				c.refuse(p.Variable, format, at, p.Name, p.Variable)
