@@ -1,12 +1,10 @@
 package waiter
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +32,7 @@ const (
 type scriptChange struct {
 	// file is the name that the version would have among the waiter's files.
 	file string
+	path string
 	at   time.Time
 }
 
@@ -47,20 +46,20 @@ func (j *waitingJob) checkGeneratedScript(ctx context.Context, c *client.Client)
 	if change == nil || j.isSubmitted(change) {
 		return nil
 	}
-	ids, err := os.ReadFile(j.server.dir.path(filesDir, j.AfterFile))
-	query := wire.JobQuery{JobSelection: j.owner()}
-	query.Jobs = strings.Fields(string(ids))
-	var list wire.JobList
-	if err == nil {
+	orders := OrdersIn(append(OpenOrders().dirs, j.server.dir.Dir)...)
+	mayBeGenerated, err := change.mayBeFromPredecessor(j.AfterFile, j.server.dir.Dir, orders, func(ids []string) (list wire.JobList, err error) {
+		query := wire.JobQuery{JobSelection: j.owner()}
+		query.Jobs = ids
 		err = j.outlastOutage(ctx, func() (err error) {
 			list, err = c.Jobs(ctx, query)
 			return err
 		})
-	}
+		return list, err
+	})
 	if err != nil {
 		return fmt.Errorf("its script has changed, and it is unknown when the jobs before it ran: %w", err)
 	}
-	if len(list.Unknown) == 0 && !slices.ContainsFunc(list.Jobs, change.mayBeFrom) {
+	if !mayBeGenerated {
 		return nil
 	}
 	for left := min(submissionTime-time.Since(change.at), submissionTime); left > 0; left -= time.Second {
@@ -82,7 +81,7 @@ func (j *waitingJob) findScriptChange() *scriptChange {
 	if text == nil || FileName(text) == j.Job.Shell.File || unix.Stat(path, &info) != nil {
 		return nil
 	}
-	return &scriptChange{FileName(text), time.Unix(info.Ctim.Unix())} // mv and "cp -p" keep the time of modification
+	return &scriptChange{FileName(text), path, time.Unix(info.Ctim.Unix())} // mv and "cp -p" keep the time of modification
 }
 
 // isSubmitted reports whether a version has been submitted since it was written, so that it is meant for another job.
@@ -92,11 +91,52 @@ func (j *waitingJob) isSubmitted(change *scriptChange) bool {
 	return err == nil && !stored.ModTime().Before(change.at.Add(-maxClockSkew))
 }
 
-// mayBeFrom reports whether a predecessor, or a job before that, was running at the time of the change.
-func (c *scriptChange) mayBeFrom(p wire.Job) bool {
-	hasEarlierWork := p.After != "" || p.Part > 1 || p.StartedAt == nil
-	wasStarted := hasEarlierWork || c.at.After(p.StartedAt.Add(-maxClockSkew))
-	return wasStarted && c.at.Before(cmp.Or(p.EndedAt, &c.at).Add(maxClockSkew))
+// mayBeFromPredecessor reports whether a job of an Order.AfterFile in dir, or a job before those, may have made the change.
+// A job does not generate the script that it runs itself. If a job before it did, it would have been canceled.
+func (c *scriptChange) mayBeFromPredecessor(afterFile string, dir Dir, orders Orders, listJobs func(ids []string) (wire.JobList, error)) (bool, error) {
+	paths := []string{dir.path(filesDir, afterFile)}
+	seen := map[string]bool{afterFile: true} // the jobs of a sweep share their file
+	for i := 0; i < len(paths); i++ {
+		ids, err := os.ReadFile(paths[i])
+		if err != nil {
+			return false, err
+		}
+		list, err := listJobs(strings.Fields(string(ids)))
+		if err != nil || len(list.Unknown) > 0 {
+			return true, err
+		}
+		for _, p := range list.Jobs {
+			switch o := orders.Find(&p); {
+			case c.isAfterEndOf(&p), o != nil && c.isToScriptOf(o):
+			case !c.isBeforeStartOf(&p), o == nil && p.After != "":
+				return true, nil
+			case o != nil && o.AfterFile != "" && !seen[o.AfterFile]:
+				seen[o.AfterFile] = true
+				paths = append(paths, o.dir.path(filesDir, o.AfterFile))
+			}
+		}
+	}
+	return false, nil
+}
+
+func (c *scriptChange) isAfterEndOf(p *wire.Job) bool {
+	return p.EndedAt != nil && !c.at.Before(p.EndedAt.Add(maxClockSkew))
+}
+
+// isBeforeStartOf reports false if the job's first start is unknown, because it has several parts or a restore has undone it.
+func (c *scriptChange) isBeforeStartOf(p *wire.Job) bool {
+	return p.Part <= 1 && p.StartedAt != nil && !c.at.After(p.StartedAt.Add(-maxClockSkew))
+}
+
+// isToScriptOf reports whether the changed file is the shell script of an order, under any path.
+func (c *scriptChange) isToScriptOf(o *Order) bool {
+	if o.Job.Shell == nil {
+		return false
+	}
+	defer dispatch.UseFiles(o.Area)()
+	changed, errChanged := os.Stat(c.path)
+	own, errOwn := os.Stat(string(o.Job.Shell.Path))
+	return errChanged == nil && errOwn == nil && os.SameFile(changed, own)
 }
 
 // ReadScript returns nil for a file that is missing, empty or not a regular file. An earlier job may still write it. Of a file
