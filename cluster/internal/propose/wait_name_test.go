@@ -1,12 +1,14 @@
 package propose
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/treenode/treenode/cluster/internal/waitqueue"
 	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
 )
 
 func TestNameOfAnotherPersonEndsNoWait(t *testing.T) {
@@ -34,6 +36,14 @@ func TestNameOfAnotherPersonEndsNoWait(t *testing.T) {
 		decision, err := new(Proposer).decide(&chooseRequest{question: question}, in)
 		if starts := decision.Result == nil; err != nil || starts != c.starts {
 			t.Errorf("%+v: got the result %+v, %v", c, decision.Result, err)
+		}
+	}
+
+	job, _ := tree.ParseUUID(jobid.Consumer("0123abcd", "seed"))
+	for consumer, want := range map[tree.UUID]string{job: "train#0123abcd", {3}: ""} {
+		names := otherNames(state, &candidates.Choice{Consumers: []tree.ConsumerClaim{{Consumer: consumer}}, Names: []string{"train"}})
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("consumer %s: got the name %q, want %q", consumer, got, want)
 		}
 	}
 }

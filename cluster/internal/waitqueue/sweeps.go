@@ -1,6 +1,9 @@
 package waitqueue
 
-import "github.com/treenode/treenode/fsm/tree"
+import (
+	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/internal/jobid"
+)
 
 // A sweep identifies the claims of one person and name. A person's claims without a name also form one sweep.
 type sweep struct{ person, name string }
@@ -14,7 +17,7 @@ func (w *waitingClaim) sweep(s *tree.State) sweep {
 		key.person = choice.Details.Login
 	}
 	if len(choice.Names) > 0 {
-		key.name = choice.Names[0]
+		key.name = jobid.JobName(choice.Names[0], w.publicID())
 	}
 	if id, isJob := tree.ParseJobID(w.publicID()); isJob && key.name == "" {
 		if j, ok := s.Job(id); ok && j.State == tree.JobWaiting && j.User == claim.User() {

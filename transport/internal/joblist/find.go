@@ -328,9 +328,10 @@ func (src *Source) ofClaim(c tree.Consumer) *tree.Job {
 func (src *Source) ofExpired(r *tree.ExpiredClaim) *tree.Job {
 	d := r.Details
 	j := &tree.Job{
-		JobSpec:  tree.JobSpec{ID: tree.JobOf(r.Consumer), Project: r.Project, User: r.User, Name: r.Name, Login: d.Login, Host: d.Host, Command: d.Command},
+		JobSpec:  tree.JobSpec{ID: tree.JobOf(r.Consumer), Project: r.Project, User: r.User, Login: d.Login, Host: d.Host, Command: d.Command},
 		Consumer: r.Consumer, Machine: d.Host, Submitted: r.Started, Started: r.Started,
 	}
+	j.Name = jobid.JobName(r.Name, j.ID.String())
 	amounts := map[string]int64{}
 	for _, a := range r.Allocations {
 		amounts[a.Class] += a.Amount

@@ -70,8 +70,7 @@
 //   - A job whose token is revoked just after its claim may fail to record its start. Its --for then counts from the
 //     claim.
 //   - A wait outlasts its --wait while an offer has no reply and the cluster does not respond.
-//   - A job of "treenode run" that is canceled while disconnected gets a record only if it connects again. An attached
-//     job whose name is taken is listed without a name until it starts.
+//   - A job of "treenode run" that is canceled while disconnected gets a record only if it connects again.
 //   - SIGTERM to the process group, as from a script's "kill 0", does not count as a shutdown.
 //   - A job can't resume a claim on a provider that has been removed.
 //   - A claim that is made again after a restore records neither backfill nor an outer job, and forecasts ignore its grace
