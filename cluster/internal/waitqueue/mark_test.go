@@ -154,6 +154,32 @@ func TestWaitingResponseFollowsTheMark(t *testing.T) {
 	})
 }
 
+func TestFailingMarkIsReportedOnceAndRetriedSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failure, until := errors.New("the disk is full"), time.Now().Add(time.Minute)
+		var attempts int
+		var warnings [][]any
+		q := &Queue{config: Config{
+			Append: func([]byte) error {
+				attempts++
+				if time.Now().Before(until) {
+					return failure
+				}
+				return nil
+			},
+			Warn: func(_ string, args ...any) { warnings = append(warnings, args) },
+		}}
+		q.markUsed()
+		<-q.mark.committed
+		if late := time.Since(until); attempts > 70 || late > maxMarkDelay {
+			t.Errorf("got %d attempts, the last %v after the failures; want at most 70, and %v", attempts, late, maxMarkDelay)
+		}
+		if len(warnings) != 1 || warnings[0][1] != any(failure) {
+			t.Errorf("got the warnings %v, want one with the error", warnings)
+		}
+	})
+}
+
 // No round leaves this claim waiting: the first proposes it, and the request times out while the next is throttled.
 func TestClaimThatLostItsChoiceIsMarked(t *testing.T) {
 	withLog(t, func(t *testing.T, l *rigLog) {
