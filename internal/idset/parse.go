@@ -22,8 +22,32 @@ const maxEntries = 1 << 20
 
 const rangeForms = "write ID, FIRST-LAST or ADDRESS/LENGTH, with commas between them"
 
-// Parse parses a number or an address.
+// Parse parses a number or an address. An IP address may have the length or the netmask of its subnet, as in 10.2.0.3/28.
 func Parse(text string) (ID, error) {
+	prefix, ok := parseMasked(text)
+	if !ok {
+		return parseID(text)
+	}
+	if prefix == prefix.Masked() && prefix.Addr().BitLen()-prefix.Bits() > 1 {
+		return ID{}, fmt.Errorf("%s is a subnet, not one address", prefix)
+	}
+	return parseID(prefix.Addr().String())
+}
+
+// parseMasked parses ADDRESS/LENGTH and ADDRESS/NETMASK.
+func parseMasked(text string) (netip.Prefix, bool) {
+	addr, length, ok := strings.Cut(text, "/")
+	if !ok {
+		return netip.Prefix{}, false
+	}
+	if mask, err := parseID(length); err == nil && isNetmask(mask) {
+		length = strconv.Itoa(bits.OnesCount32(uint32(mask.Lo))) //nolint:gosec // the address
+	}
+	prefix, err := netip.ParsePrefix(addr + "/" + length)
+	return prefix, err == nil
+}
+
+func parseID(text string) (ID, error) {
 	if n, err := strconv.ParseUint(text, 10, 32); err == nil && (text[0] != '0' || text == "0") {
 		return ID{Lo: n}, nil
 	}
@@ -96,13 +120,23 @@ func ParseRanges(text string) (Ranges, error) { return parseRanges(text, true) }
 // ParseStored is ParseRanges for what an older version has written. It accepts likely mistakes.
 func ParseStored(text string) (Ranges, error) { return parseRanges(text, false) }
 
-// CheckEntry returns an error unless text can be an entry in a list of ranges. A comma there usually stands for FIRST,LAST.
+// CheckEntry returns an error unless text can be an entry in a list of ranges. Two single ids there usually stand for FIRST,LAST.
 func CheckEntry(text string) error {
-	if strings.Contains(text, ",") {
-		return errors.New("an entry of the list has a comma; write a range as FIRST-LAST, and single ids as separate entries")
+	numParts, numIDs := 0, 0
+	for part := range strings.SplitSeq(text, ",") {
+		part = strings.TrimSpace(part)
+		if _, err := parseRange(part, true); err != nil {
+			return err
+		}
+		numParts++
+		if _, _, isRange := cutRange(part); !isRange && !strings.Contains(part, "/") {
+			numIDs++
+		}
 	}
-	_, err := parseRange(strings.TrimSpace(text), true)
-	return err
+	if numParts == 2 && numIDs == 2 {
+		return errors.New("an entry of the list has a comma between two ids; write a range as FIRST-LAST, and single ids as separate entries")
+	}
+	return nil
 }
 
 func parseRanges(text string, strict bool) (Ranges, error) {
@@ -165,8 +199,8 @@ func parseRange(text string, strict bool) ([2]ID, error) {
 	}
 	from, fromLength, fromHasLength := strings.Cut(strings.TrimSpace(from), "/")
 	to, length, hasLength := strings.Cut(strings.TrimSpace(to), "/")
-	first, errFirst := Parse(from)
-	last, errLast := Parse(to)
+	first, errFirst := parseID(from)
+	last, errLast := parseID(to)
 	switch err := cmp.Or(errFirst, errLast); {
 	case err != nil:
 		return [2]ID{}, fmt.Errorf("%w; %s", err, rangeForms)
@@ -194,13 +228,9 @@ func inOnePrefix(prefix, addr string) bool {
 
 // parsePrefix returns the addresses that a host can have, except the first, which is usually the gateway's.
 func parsePrefix(text string) ([2]ID, error) {
-	addr, length, _ := strings.Cut(text, "/")
-	if mask, err := Parse(length); err == nil && isNetmask(mask) {
-		length = strconv.Itoa(bits.OnesCount32(uint32(mask.Lo))) //nolint:gosec // the address
-	}
-	prefix, err := netip.ParsePrefix(addr + "/" + length)
+	prefix, ok := parseMasked(text)
 	switch {
-	case err != nil:
+	case !ok:
 		return [2]ID{}, fmt.Errorf("%.60q is not a prefix of IP addresses, such as 10.8.0.0/20; %s", text, rangeForms)
 	case prefix != prefix.Masked():
 		return [2]ID{}, fmt.Errorf("%.60q is not a prefix without host bits; write %s for the subnet, or %s for one address", text, prefix.Masked(), prefix.Addr())

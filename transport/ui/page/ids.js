@@ -15,7 +15,7 @@ import { labelOf } from './dom.js';
 const maxPools = 12;
 
 // A number alone is more often part of a name, so it needs the prefix that "treenode history" takes.
-const idPattern = /^(?:id:)?(\d+(?:\.\d+){3}|[\da-f]*:[\da-f]*:[\da-f:]*)$|^id:(\d+)$/i;
+const idPattern = /^(?:id:)?(\d+(?:\.\d+){3}|[\da-f]*:[\da-f]*:[\da-f:]*)(\/[\d.]+)?$|^id:(\d+)$/i;
 
 /**
  * lookUpID returns the pools that list an id, each with the id's holder. It returns none if the text is not an id.
@@ -24,11 +24,11 @@ const idPattern = /^(?:id:)?(\d+(?:\.\d+){3}|[\da-f]*:[\da-f]*:[\da-f:]*)$|^id:(
  * @returns {Promise<Listing[]>}
  */
 export async function lookUpID(text, signal) {
-  const [, address, number] = idPattern.exec(text) || [];
+  const [, address, mask = '', number] = idPattern.exec(text) || [];
   const id = address || number;
   if (!id) return [];
   // The node rejects an address that the user has not finished typing.
-  const { providers } = await ask('providers', { query: { id, limit: maxPools }, signal }).catch(ignore(400, { providers: [] }));
+  const { providers } = await ask('providers', { query: { id: id + mask, limit: maxPools }, signal }).catch(ignore(400, { providers: [] }));
   return Promise.all(providers.map(async (/** @type {Pool} */ pool) => {
     const held = await ask(`providers/${pool.uuid}/allocations`, { query: { holding: id }, signal }).catch(ignore(403));
     const claim = held?.consumers[0];

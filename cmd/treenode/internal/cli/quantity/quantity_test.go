@@ -105,6 +105,8 @@ func TestSplit(t *testing.T) {
 		"MEMORY_MB=1,024 MiB,reserved=1,024": "MEMORY_MB=1,024 MiB|reserved=1,024",
 		"VCPU=8,100=3":                       "VCPU=8|100=3",
 		"VCPU=8,,MEMORY_MB=1":                "VCPU=8||MEMORY_MB=1",
+		"A=@10.1.0.2,CUSTOM_PRIVATE,!B,C=1":  "A=@10.1.0.2|CUSTOM_PRIVATE|!B|C=1",
+		"A=@1,2,fd00::1,aa-bb-cc-dd-ee-ff,B": "A=@1,2,fd00::1,aa-bb-cc-dd-ee-ff|B",
 		"VCPU=,000":                          "VCPU=|000",
 	} {
 		if got := strings.Join(Split(list), "|"); got != want {
