@@ -10,6 +10,21 @@ import (
 // CheckIDLimits returns the rejection that a claim of the request for some consumers would get for too many ids,
 // whichever providers it took. It returns nil if there is none.
 func (r *Request) CheckIDLimits(s *tree.State, consumers int) *tree.Error {
+	return r.checkIDLimits(s, consumers, 0)
+}
+
+// checkAddedIDs is CheckIDLimits for what an amendment adds, together with the ids that the claim keeps.
+func (m *amender) checkAddedIDs() *tree.Error {
+	var kept int64
+	for _, h := range m.holdings {
+		if h.provider.IDs(h.class) != "" {
+			kept += h.amount
+		}
+	}
+	return m.Request.checkIDLimits(m.state, 1, kept)
+}
+
+func (r *Request) checkIDLimits(s *tree.State, consumers int, kept int64) *tree.Error {
 	if !s.HasIDs() {
 		return nil
 	}
@@ -20,7 +35,7 @@ func (r *Request) CheckIDLimits(s *tree.State, consumers int) *tree.Error {
 				ids += idsNeeded(s, res, maxProviders)
 			}
 		}
-		return cmp.Or(tree.CheckConsumerIDs(ids), tree.CheckUnnamedIDs(ids*int64(consumers)))
+		return cmp.Or(tree.CheckConsumerIDs(kept+ids), tree.CheckUnnamedIDs(ids*int64(consumers)))
 	}
 	// Only a request that might be rejected is worth reading all providers of its classes.
 	if check(1) == nil {

@@ -341,6 +341,9 @@ func (p *planner) fillSteps() error {
 }
 
 func (p *planner) tooLargeError(group *step) error {
+	if err := p.checkNewPools(); err != nil {
+		return err
+	}
 	var name string
 	if len(group.ops) > 0 {
 		id := providerOf(&p.all.Ops[group.ops[0]])

@@ -39,3 +39,15 @@ func TestRangesMoveBetweenPoolsOfSeveralSteps(t *testing.T) {
 		t.Errorf("the refused file has changed the farm to\n%s", after)
 	}
 }
+
+func TestManyOverlappingPoolsAreRefusedForTheOverlap(t *testing.T) {
+	limitSteps(t, size{10, anyBytes})
+	file := "providers:\n"
+	for i := range 300 {
+		file += fmt.Sprintf("- {name: p%d, aggregates: [a%[1]d], inventories: {IPV4_ADDRESS: {ids: 10.0.0.0/24}}}\n", i)
+	}
+	_, err := execute(t, NewApply(), clienttest.New(t).URL, file, "-f", "-")
+	if want := `providers "p0" and "p1" would both list 10.0.0.2`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
