@@ -213,3 +213,42 @@ func TestHoldReadsItsOldPoolLinearizably(t *testing.T) {
 		ok(t, h.Release(t.Context()))
 	}, client.WithDefaultConsistency(wire.Stale))
 }
+
+func TestInterruptedWaitReleasesALateGrant(t *testing.T) {
+	for name, test := range map[string]struct {
+		lease         int64
+		fixedID       bool
+		failsAtFirst  bool
+		wantRemaining bool
+	}{
+		"without a lease":   {},
+		"with a lease":      {lease: 600},
+		"a slow departure":  {failsAtFirst: true},
+		"with a request ID": {fixedID: true, wantRemaining: true},
+	} {
+		holding(t, func(t *testing.T, r *renewing, c *client.Client) {
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			if test.fixedID {
+				ctx = client.WithRequestID(ctx, requestIDOfNow())
+			}
+			r.nodes[0].Next(func(store http.Handler, _ http.ResponseWriter, q *http.Request) {
+				store.ServeHTTP(httptest.NewRecorder(), q)
+				interrupt()
+				panic(http.ErrAbortHandler)
+			}, func(store http.Handler, w http.ResponseWriter, q *http.Request) {
+				if test.failsAtFirst {
+					time.Sleep(time.Second)
+				}
+				store.ServeHTTP(w, q)
+			})
+			f := taskClaim()
+			f.LeaseSeconds = test.lease
+			_, err := c.ClaimInTurn(ctx, f, time.Minute, nil)
+			if !errors.Is(err, context.Canceled) || client.IsUnknown(err) != test.wantRemaining || r.has(taskUUID) != test.wantRemaining {
+				t.Errorf("%s: got %v and a claim: %t; want a cancellation, with an unknown outcome and a claim: %t", name, err, r.has(taskUUID), test.wantRemaining)
+			}
+			time.Sleep(time.Second) // the slow handler ends
+		})
+	}
+}
