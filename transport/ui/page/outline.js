@@ -1,7 +1,7 @@
 // An outline of providers that follows WAI-ARIA's tree pattern. Rows are siblings in the DOM, because browsers limit
 // the nesting of elements. Each provider keeps its element, which preserves the focus.
 
-import { h, amount, bar, become, natural, number, percent } from './dom.js';
+import { h, amount, bar, become, maxExact, natural, number, percent } from './dom.js';
 import { ignore } from './api.js';
 import { readChildren, smallTree, sumUsage } from './branches.js';
 import { holders } from './devices.js';
@@ -299,7 +299,7 @@ function bars(usage, columns) {
 
 // usageBar shows how much of a class is taken, as a figure and a bar.
 export function usageBar(cls, { used, capacity }) {
-  const total = ` of ${amount(cls, capacity)}`;
+  const total = capacity > maxExact ? '' : ` of ${amount(cls, capacity)}`;
   const share = capacity <= maxCounted ? [used, total] : [percent(used, capacity), h('span', { class: 'total' }, total)];
-  return h('span', {}, h('small', { title: cls }, cls.replace(/^CUSTOM_|_[MG]B$/g, '')), h('span', {}, share, ' taken'), bar(cls, used, capacity));
+  return h('span', {}, h('small', { title: cls }, cls.replace(/^CUSTOM_|_[MG]B$|_ADDRESS$/g, '')), h('span', {}, share, ' taken'), bar(cls, used, capacity));
 }
