@@ -44,7 +44,7 @@ func (s *search) scanIndexed(f *os.File, path string, end int64) error {
 				return err
 			}
 		}
-		s.done = section.newest.before(s.since)
+		s.done = s.isPast(&section.newest)
 		if s.done {
 			return nil
 		}

@@ -39,9 +39,15 @@ func (l *storedLab) restart() {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	page, err := l.node.Changes(0)
-	for _, e := range page.Entries {
-		err = errors.Join(err, w.Add(audit.Entry{Index: e.Index, Term: 1, Data: e.Data, Results: e.Results}))
+	for after := uint64(0); after < l.node.View().Index && err == nil; {
+		page, errPage := l.node.Changes(after)
+		if errPage != nil || len(page.Entries) == 0 {
+			l.t.Fatalf("got no changes after index %d, and the error %v", after, errPage)
+		}
+		for _, e := range page.Entries {
+			err = errors.Join(err, w.Add(audit.Entry{Index: e.Index, Term: 1, Data: e.Data, Results: e.Results}))
+			after = e.Index
+		}
 	}
 	if err := errors.Join(err, w.Close()); err != nil {
 		l.t.Fatal(err)

@@ -16,9 +16,10 @@ func newLookupLab(t *testing.T) *storedLab {
 	l := newStoredLab(t)
 	l.want(200, "olga", "PUT /v1/resource-classes/CUSTOM_VLAN", "")
 	const numbers = `"CUSTOM_VLAN": {"ids": "100-101"}, "SRIOV_NET_VF": {"ids": "1-5,100"}`
-	l.want(200, "olga", "POST /v1/populate", `{"providers": [
+	// As an import may, this gives IPV4_ADDRESS another kind of addresses.
+	l.want(200, "olga", "POST /v1/txn", `{"allow_nested_nova_hosts": true, "ops": [{"populate": {"providers": [
 		{"name": "net-a", "inventories": {"IPV4_ADDRESS": {"ids": "10.8.0.1-10.8.0.9,10.8.0.20"}, `+numbers+`}},
-		{"name": "net-b", "inventories": {"IPV4_ADDRESS": {"ids": "2001:db8::1-2001:db8::ffff:ffff:ffff"}, `+numbers+`}}]}`)
+		{"name": "net-b", "inventories": {"IPV4_ADDRESS": {"ids": "2001:db8::1-2001:db8::ffff:ffff:ffff"}, `+numbers+`}}]}}]}`)
 	return l
 }
 
@@ -34,7 +35,7 @@ func claimIDs(n int, owner, class string, ids ...string) string {
 func TestProvidersByID(t *testing.T) {
 	l := newLookupLab(t)
 	for query, want := range map[string]string{
-		"10.8.0.20": "net-a", "10.8.0.10": "", "2001:DB8:0::f": "net-b", "100": "net-a net-b", "100&name=net-b": "net-b", "100&limit=1": "net-a", "6": "",
+		"10.8.0.20": "net-a", "10.8.0.20/24": "net-a", "10.8.0.10": "", "2001:DB8:0::f": "net-b", "100": "net-a net-b", "100&name=net-b": "net-b", "100&limit=1": "net-a", "6": "",
 	} {
 		var names []string
 		for _, p := range decoded[wire.Providers](t, l.want(200, "ann", "GET /v1/providers?id="+query, "")).Providers {
@@ -116,6 +117,66 @@ func TestUserReadsOnlyOwnPartOfAnIDsHistory(t *testing.T) {
 		}
 		if want := c.token == "ann"; h.OnlyOwn != want {
 			t.Errorf("%s reads %s: got only_own = %t, want %t", c.token, c.of, h.OnlyOwn, want)
+		}
+	}
+}
+
+func TestUserReadsAnIDsHistoryInPages(t *testing.T) {
+	l := newLookupLab(t)
+	const class = "CUSTOM_VLAN"
+	// Only records of later pages, or without the id, say whose claim 1 was.
+	for _, op := range []string{
+		claimIDs(1, "ann", class), claimIDs(1, "ann", class, "100"), claimIDs(1, "ann", class), claimIDs(1, "bob", class),
+		claimIDs(1, "bob", class, "100"), claimIDs(1, "bob", class), claimIDs(1, "ann", class), claimIDs(1, "ann", class, "100"), releaseOp(1),
+	} {
+		l.txn(200, "olga", op)
+	}
+	for range 500 { // as many records as one request filters
+		l.txn(200, "olga", claimIDs(2, "bob", class, "100"))
+		l.txn(200, "olga", releaseOp(2))
+	}
+	l.restart()
+	var got []int
+	for after := ""; len(got) < 10; {
+		h := decoded[wire.History](t, l.want(200, "ann", "GET /v1/history?of=id:100&limit=1"+after, ""))
+		got = append(got, len(slices.DeleteFunc(h.Records, func(r wire.AuditRecord) bool { return r.Kind != "change" })))
+		if h.Next == "" {
+			break
+		}
+		after = "&after=" + h.Next
+	}
+	// The first request ends after Bob's records. A last page may have only the gap at the start of the log.
+	if want := []int{0, 1, 1, 1, 1}; !slices.Equal(got, want) && !slices.Equal(got, append(want, 0)) {
+		t.Errorf("got pages with %v changes, want %v", got, want)
+	}
+}
+
+func TestOnlyNewRangesMustBeUsable(t *testing.T) {
+	l := newLookupLab(t)
+	const stored = `{"IPV4_ADDRESS": {"ids": "2001:db8::1-2001:db8::ffff:ffff:ffff", "reserved": 1}}`
+	l.want(200, "olga", "PATCH /v1/providers/net-b/inventories", `{"inventories": `+stored+`}`)
+	l.want(200, "olga", "POST /v1/populate", `{"providers": [{"name": "net-b", "inventories": `+stored+`}]}`)
+	for _, c := range []struct{ route, body, field string }{
+		{"PUT /v1/providers/net-b/inventories", `{"inventories": {"IPV4_ADDRESS": {"ids": "2001:db8::/64"}}}`, "inventories.IPV4_ADDRESS.ids"},
+		{"PATCH /v1/providers/net-a/inventories", `{"inventories": {"CUSTOM_VLAN": {"ids": "01:00:5e:00:00:01"}}}`, "inventories.CUSTOM_VLAN.ids"},
+		{"POST /v1/populate", `{"providers": [{"name": "net-c", "inventories": ` + stored + `}]}`, "providers[0].inventories.IPV4_ADDRESS.ids"},
+		{"POST /v1/txn", `{"ops": [{"reshape": {"inventories": {"net-a": ` + stored + `}}}]}`, "ops[0].reshape.inventories.net-a.IPV4_ADDRESS.ids"},
+	} {
+		got := decoded[struct{ Error wire.Error }](t, l.want(400, "olga", c.route, c.body)).Error
+		if got.Field != c.field || !strings.Contains(got.Message, "address") {
+			t.Errorf("%s: got %q about %s, want a refusal of the addresses in %s", c.route, got.Message, got.Field, c.field)
+		}
+	}
+}
+
+func TestAddingAnIDBeyondTheLimitNamesIt(t *testing.T) {
+	l := newLookupLab(t)
+	l.txn(200, "olga", `{"claim": {"consumers": [{"uuid": "`+claimID(1)+`", "allocations": [{"provider": "net-b", "resources": {"IPV4_ADDRESS": 1000}}]}]}}`)
+	for _, class := range []string{"IPV4_ADDRESS", "CUSTOM_VLAN"} {
+		body := `{"amend": {"consumer": "` + claimID(1) + `", "find": {"groups": [{"resources": {"` + class + `": 1}}]}}}`
+		got := decoded[struct{ Error wire.Error }](t, l.want(409, "olga", "POST /v1/claims", body)).Error
+		if got.Code != wire.CodeAmountInvalid || !strings.Contains(got.Message, "at most 1000 ids") {
+			t.Errorf("%s: got %s: %s, want the limit of ids", class, got.Code, got.Message)
 		}
 	}
 }
