@@ -44,8 +44,8 @@ func idMutations() []mutation {
 			bug:  "a lease resumes with other ids than its job uses",
 			edits: []edit{{
 				file: "fsm/tree/expired.go",
-				old:  "a.amount, c.idsAt(j)})",
-				new:  "a.amount, c.idsAt(j)[:0]})",
+				old:  "a.amount, c.idsAt(j), ",
+				new:  "a.amount, c.idsAt(j)[:0], ",
 			}},
 			whyNoFaults: "none of its leases runs out",
 			test:        model,
