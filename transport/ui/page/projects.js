@@ -2,6 +2,7 @@
 
 import { h, address, ago, amount, amounts, ends, idList, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
 import { ask, Refused } from './api.js';
+import { isOnSide, namesIn, needs } from './conditions.js';
 import { keep } from './refresh.js';
 
 const page = 200;
@@ -104,11 +105,17 @@ export function consumerOf(name, signal) {
 async function one(place, name, signal) {
   const { consumer: c, index } = await consumerOf(name, signal);
   const names = await Promise.all(c.allocations.map((a) => ask('providers/' + a.provider, { signal }).then((p) => p.provider.name)));
+  const inConditions = await namesIn(c.allocations, signal);
+  const lines = c.allocations.map((a) => needs(a, inConditions));
+  const hasNeeds = lines.some((of) => of.length);
+  const [source, target] = ['source', 'target'].map((side) => names.filter((_, i) => isOnSide(c.allocations[i], side)).join(', '));
   update(place,
     h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', labelOf(c, c.uuid) || c.uuid),
     h('h1', {}, c.name || 'Consumer', ' ', h('small', {}, h('code', {}, c.uuid))),
     h('p', {}, `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
-    table(['Provider', 'Holds'], c.allocations.map((a, i) => [providerLink(names[i]), amounts(a.resources, a.ids)])),
+    source && target ? h('p', {}, `It migrates from ${source} to ${target}.`) : null,
+    table(['Provider', 'Holds', ...hasNeeds ? ['Needs'] : []], c.allocations.map((a, i) => [
+      providerLink(names[i]), amounts(a.resources, a.ids), ...hasNeeds ? [lines[i].map((line) => h('div', {}, line))] : []])),
     h('p', {}, link('changes', { target: c.uuid }, 'History')));
   return { index, about: { consumer: c.uuid } };
 }
