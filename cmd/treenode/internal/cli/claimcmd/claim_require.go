@@ -42,6 +42,12 @@ func claimRequire() *cobra.Command {
 			if !forget && render.Conditions(new(withConditionsOf(wire.Conditions{}, &question, gpu.Class)), strings.Clone) == "" {
 				return cmdutil.Usagef("a condition is required, such as --trait HW_CPU_X86_AVX2")
 			}
+			if q.AsksForGPUs() && !strings.Contains(strings.ToUpper(strings.Join(args[1:], " ")), "GPU") {
+				return cmdutil.Usagef("--model and --gpu-memory apply only to the class %s", gpu.Class)
+			}
+			if err := checkTraits(ctx, s, &question); err != nil {
+				return err
+			}
 			return require(ctx, s, args, func(c wire.Conditions, class string) wire.Conditions {
 				if forget {
 					c = wire.Conditions{Side: c.Side}
@@ -57,6 +63,18 @@ func claimRequire() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&forget, "forget", false, "first remove the conditions that these classes have")
 	return session.AddMutationFlags(cmd)
+}
+
+// checkTraits fails if q has a trait that does not exist. A claim stores any name, and a mistyped one would block its moves.
+func checkTraits(ctx context.Context, s *session.Session, q *wire.Question) error {
+	g := &q.Groups[0]
+	known := lookup.TraitNames(ctx, s.Client, nil)
+	for _, trait := range slices.Concat(g.Traits, slices.Concat(g.AnyTraits...), g.Forbidden, q.RootTraits, q.RootForbidden) {
+		if known != nil && !slices.Contains(known, trait) { // nil means that the caller may not list them
+			return &cmdutil.CodeError{Code: cmdutil.ExitRejected, Err: fmt.Errorf("there is no trait %q", trait)}
+		}
+	}
+	return nil
 }
 
 // withConditionsOf returns c with the conditions of q that concern a class. q has one group.

@@ -18,6 +18,10 @@ func inverseAmendment(a *wire.Amendment, result *wire.Result) string {
 	if a.Move != nil || result.Replayed || result.MoreChanges > 0 || len(result.Chosen) != 1 {
 		return ""
 	}
+	// Neither command could restore conditions, or the sides of a migration.
+	if slices.ContainsFunc(result.Changes, func(c wire.Change) bool { return c.Kind == "conditions" && c.Before != "" }) {
+		return ""
+	}
 	claim := result.Chosen[0]
 	gained, lost := gainsAndLosses(result.Changes)
 	args := []string{claim.Consumer}
