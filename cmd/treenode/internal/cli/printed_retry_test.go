@@ -57,6 +57,7 @@ var repeatedCommands = []string{
 	"claim release a idle",
 	"claim release --user ann",
 	"claim replace a h1:VCPU=3 --name renamed",
+	"claim require a VCPU --trait CUSTOM_OLD",
 	"class create CUSTOM_NEW",
 	"class delete CUSTOM_SPARE",
 	"cordon h1 h2 --reason 'new kernel'",

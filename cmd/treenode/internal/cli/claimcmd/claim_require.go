@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
@@ -62,7 +63,8 @@ func claimRequire() *cobra.Command {
 		cmd.Flags().AddFlag(all.Lookup(name))
 	}
 	cmd.Flags().BoolVar(&forget, "forget", false, "first remove the conditions that these classes have")
-	return session.AddMutationFlags(cmd)
+	cmd.Flags().Bool("dry-run", false, "show the changes without making them")
+	return cmd
 }
 
 // checkTraits fails if q has a trait that does not exist. A claim stores any name, and a mistyped one would block its moves.
@@ -136,9 +138,21 @@ func require(ctx context.Context, s *session.Session, args []string, change func
 	if !slices.Contains(c.Unset, "user") {
 		claim.User = c.User
 	}
-	s.UndoCommand = new("")
-	return s.ShowResult(s.Txn(ctx, wire.Txn{
+	return writeIfChanged(ctx, s, wire.Txn{
 		Preconditions: []wire.Precondition{{ConsumerGeneration: &wire.ConsumerGeneration{Consumer: id, Generation: c.Generation}}},
 		Ops:           []wire.Op{{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{claim}}}},
-	}))
+	})
+}
+
+// writeIfChanged applies txn unless it changes no condition. So the command is safe to repeat, without a request ID.
+func writeIfChanged(ctx context.Context, s *session.Session, txn wire.Txn) error {
+	isOther := func(c wire.Change) bool { return c.Kind != "conditions" }
+	result, err := s.Txn(client.WithDryRun(ctx), txn)
+	if err == nil && !isDryRun(s) && len(slices.DeleteFunc(slices.Clone(result.Changes), isOther)) > 0 {
+		result, err = s.Txn(ctx, txn)
+	}
+	result.DryRun = isDryRun(s)
+	result.Changes = slices.DeleteFunc(result.Changes, isOther)
+	s.UndoCommand = new("")
+	return s.ShowResult(result, err)
 }
