@@ -141,14 +141,15 @@ func (v *machineView) fullestFirst(subtree int32) (children []int32) {
 }
 
 // adopt replaces the last candidate by the claimed allocations, which may have other pools of ids. It returns false unless
-// these are shared from outside the machine, because a claim on any other would change the order of its subtrees.
+// these are shared from outside the machine, because a claim on any other would change the order of its subtrees. With a
+// preference it returns false for these too, because each pool is also a machine with a rank.
 func (s *series) adopt(allocations []tree.AllocationOf) bool {
 	v := s.search.view
 	var adopted []Allocation
 	for _, a := range allocations {
 		p, _ := v.state.Find(a.Provider)
 		wasFound := slices.ContainsFunc(s.last.Allocations, func(o Allocation) bool { return o.Provider == p })
-		if !wasFound && (!p.HasTrait(sharingTrait) || p.IsWithin(s.top)) {
+		if !wasFound && (!p.HasTrait(sharingTrait) || p.IsWithin(s.top) || v.request.Prefer != Any) {
 			return false
 		}
 		adopted = append(adopted, Allocation{p, a.Class, a.Amount})
