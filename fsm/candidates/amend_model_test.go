@@ -459,7 +459,9 @@ func (m *amendModel) randomAmendment(rng *rand.Rand, who tree.UUID, order []mode
 		}
 		c.Amend.Drop = append(c.Amend.Drop, drops[rng.IntN(len(drops))])
 	}
-	if p := []*testProvider{m.find(own().provider), anyProvider()}[rng.IntN(2)]; rng.IntN(6) == 0 && p.inventories != nil {
+	// The model does not know when a dropped id follows the claim to another pool, which a cordon allows.
+	mayCarryID := func(p *testProvider) bool { return c.Amend.Drop != nil && (&amending{amendModel: m}).isCordoned(p) }
+	if p := []*testProvider{m.find(own().provider), anyProvider()}[rng.IntN(2)]; rng.IntN(6) == 0 && p.inventories != nil && !mayCarryID(p) {
 		c.Amend.Add = []Part{{Provider: p.name, Class: p.inventories[0].class, Amount: 1}}
 	}
 	if rng.IntN(3) == 0 {

@@ -78,6 +78,11 @@ func TestRulesOfConditions(t *testing.T) {
 			1 name b0-nic:SRIOV_NET_VF=1 b1-nic:SRIOV_NET_VF=1
 			move => no room
 			move --forget => b0-nic:SRIOV_NET_VF=3 b1-nic:SRIOV_NET_VF=1`},
+		{"also in a pool", []string{
+			"a host +1 VCPU=8", "net1 shares +1 IPV4_ADDRESS=9 CUSTOM_VLAN=9", "net2 shares +1 CUSTOM_VLAN=9", "net3 shares +1 IPV4_ADDRESS=9 CUSTOM_VLAN=9",
+		}, `
+			name a:VCPU=1 net1:IPV4_ADDRESS=1 net1:CUSTOM_VLAN=1
+			move --from=net1 => a:VCPU=1 net3:IPV4_ADDRESS=1 net3:CUSTOM_VLAN=1`},
 		{"the halves of a mirror stay apart", withDisks, `
 			name a:VCPU=1 a-hdd:DISK_GB=10 a-ssd0:DISK_GB=10
 			move --from=a-hdd => a:VCPU=1 a-ssd0:DISK_GB=10 a-ssd1:DISK_GB=10
@@ -194,7 +199,7 @@ func TestRulesOfConditions(t *testing.T) {
 			name a:VCPU=1 b:VCPU=1
 			add CUSTOM_VLAN=1 => no room
 			add CUSTOM_LICENCE=1 => a:VCPU=1 b:VCPU=1 both:CUSTOM_LICENCE=1`},
-		{"a migration has two sides", append([]string{"r", "s", "r/a host +1 VCPU=8", "s/b host +1 VCPU=8", "seats shares +1 CUSTOM_LICENCE=9"}, "r/r-pdu CUSTOM_X=1"), `
+		{"a migration has two sides", []string{"a host +1 VCPU=8", "b host +1 VCPU=8", "seats shares +1 CUSTOM_LICENCE=9"}, `
 			name a:VCPU=2
 			move --keep
 			show => a:VCPU=2(side=source) b:VCPU=2(side=target)
@@ -205,7 +210,7 @@ func TestRulesOfConditions(t *testing.T) {
 			add CUSTOM_LICENCE=1
 			drop b
 			show => a:VCPU=2 seats:CUSTOM_LICENCE=1`},
-		{"a side's machine takes the rest of it along", perHost("r s", "@ CUSTOM_WATT=9", "@/@1 host VCPU=8"), `
+		{"the drop of a side's machine ends that whole side", perHost("r s", "@ CUSTOM_WATT=9", "@/@1 host VCPU=8"), `
 			name r1:VCPU=1 r:CUSTOM_WATT=2
 			move --from=r --keep => r1:VCPU=1 r:CUSTOM_WATT=2 s:CUSTOM_WATT=2 s1:VCPU=1
 			drop r1
@@ -415,9 +420,14 @@ func TestRepeatedClaimsRememberWithoutASearch(t *testing.T) {
 
 // BenchmarkConditions compares claims and moves among 1,000 hosts, for an owner with 100,000 other claims.
 func BenchmarkConditions(b *testing.B) {
-	lines := []string{"dc", "dc/seats CUSTOM_SEAT=100000"}
+	b.Run("roots", func(b *testing.B) { benchmarkConditions(b, "") })
+	b.Run("one tree", func(b *testing.B) { benchmarkConditions(b, "dc/") })
+}
+
+func benchmarkConditions(b *testing.B, parent string) {
+	lines := []string{"dc", "seats CUSTOM_SEAT=100000"}
 	for i := range 1000 {
-		lines = append(lines, fmt.Sprintf("dc/h%d CUSTOM_HOST CUSTOM_FAST VCPU=64 MEMORY_MB=4096 DISK_GB=999", i))
+		lines = append(lines, fmt.Sprintf("%sh%d CUSTOM_HOST CUSTOM_FAST VCPU=64 MEMORY_MB=4096 DISK_GB=999", parent, i))
 	}
 	c := &claimScript{b, farmOf(b, lines...)}
 	for batch := range 100 {
