@@ -90,24 +90,27 @@ func TestAmendmentErrorsNameTheirField(t *testing.T) {
 	for fields, want := range map[string]string{
 		`"drop": []`:   "invalid amend",
 		`"drop": [{}]`: "invalid amend.drop[0]",
-		`"drop": [{"provider": "subnet"}, {"id": "ten"}]`:                 "invalid amend.drop[1].id",
-		`"drop": [{"provider": "subnet"}, {"id": "10.8.0.1"}]`:            "invalid amend.drop[1]",
-		`"drop": [{"provider": "subnet"}, {"provider": "host-1"}]`:        "invalid amend.drop",
-		`"drop": [{"provider": "nowhere"}]`:                               "provider_not_found amend.drop[0].provider",
-		`"drop": [{"amount": 1}]`:                                         "invalid amend.drop[0].amount",
-		`"drop": [{"resource_class": "VCPU", "amount": 2}]`:               "invalid amend.drop[0].amount",
-		`"drop": [{"provider": "` + strings.Repeat("x", 2000) + `"}]`:     "invalid amend.drop[0].provider",
-		`"drop": [` + strings.Repeat(`{"id": "1"},`, 1000) + `{}]`:        "too_large amend",
-		`"drop": [{"id": "10.8.0.1"}], "find": ` + oneAddress:             "invalid amend.find",
-		`"add": [{"provider": "host-1", "resources": {"VCPU": 0}}]`:       "invalid amend.add[0].resources.VCPU",
-		`"add": [{"provider": "host-1", "resources": {"VCPU": 4}}]`:       "capacity_exceeded amend.add[0].resources.VCPU",
-		`"add": [{"provider": "host-2", "resources": {"PGPU": 1}}]`:       "inventory_not_found amend.add[0].resources.PGPU",
-		`"add": [{"provider": "subnet", ` + naming(1, `"1.2.3.4"`) + `}]`: "inventory_not_found amend.add[0].ids.IPV4_ADDRESS",
-		`"move": {}, ` + addCPU:                                           "invalid amend.add[0].provider",
-		`"move": {"from": "host-2"}`:                                      "invalid amend.move.from",
-		`"move": {}, "find": {"below": "nowhere"}`:                        "provider_not_found amend.find.below",
-		`"move": {}, "find": {"below": "other"}`:                          "nothing_fits amend",
-		`"move": {}, "find": {"groups": [{"traits": ["CUSTOM_NO"]}]}`:     "trait_not_found amend.find.groups[0].traits",
+		`"drop": [{"provider": "subnet"}, {"id": "ten"}]`:                                                               "invalid amend.drop[1].id",
+		`"drop": [{"provider": "subnet"}, {"id": "10.8.0.1"}]`:                                                          "invalid amend.drop[1]",
+		`"drop": [{"provider": "subnet"}, {"provider": "host-1"}]`:                                                      "invalid amend.drop",
+		`"drop": [{"provider": "nowhere"}]`:                                                                             "provider_not_found amend.drop[0].provider",
+		`"drop": [{"amount": 1}]`:                                                                                       "invalid amend.drop[0].amount",
+		`"drop": [{"resource_class": "VCPU", "amount": 2}]`:                                                             "invalid amend.drop[0].amount",
+		`"drop": [{"provider": "` + strings.Repeat("x", 2000) + `"}]`:                                                   "invalid amend.drop[0].provider",
+		`"drop": [` + strings.Repeat(`{"id": "1"},`, 1000) + `{}]`:                                                      "too_large amend",
+		`"drop": [{"id": "10.8.0.1"}], "find": ` + oneAddress:                                                           "invalid amend.find",
+		`"add": [{"provider": "host-1", "resources": {"VCPU": 0}}]`:                                                     "invalid amend.add[0].resources.VCPU",
+		`"add": [{"provider": "host-1", "resources": {"VCPU": 4}}]`:                                                     "capacity_exceeded amend.add[0].resources.VCPU",
+		`"add": [{"provider": "host-2", "resources": {"PGPU": 1}}]`:                                                     "inventory_not_found amend.add[0].resources.PGPU",
+		`"add": [{"provider": "subnet", ` + naming(1, `"1.2.3.4"`) + `}]`:                                               "inventory_not_found amend.add[0].ids.IPV4_ADDRESS",
+		`"move": {}, ` + addCPU:                                                                                         "invalid amend.add[0].provider",
+		`"move": {}, "find": {"groups": [{"name": "a", "resources": {"VCPU": 1}}, {"resources": {"IPV4_ADDRESS": 2}}]}`: "invalid amend.find.groups[1].resources.IPV4_ADDRESS",
+		`"move": {}, "find": {"groups": [{"resources": {"VCPU": 1}}, {"name": "a", "resources": {"VCPUS": 1}}]}`:        "resource_class_not_found amend.find.groups[1].resources.VCPUS",
+
+		`"move": {"from": "host-2"}`:                                  "invalid amend.move.from",
+		`"move": {}, "find": {"below": "nowhere"}`:                    "provider_not_found amend.find.below",
+		`"move": {}, "find": {"below": "other"}`:                      "nothing_fits amend",
+		`"move": {}, "find": {"groups": [{"traits": ["CUSTOM_NO"]}]}`: "trait_not_found amend.find.groups[0].traits",
 		`"find": {}`:                            "invalid amend.find.groups",
 		`"find": {"query": "resources=VCPU:1"}`: "invalid amend.find.query",
 		`"find": {"groups": [{"resources": {"IPV4_ADDRESS": 1, "VCPUS": 1}}]}`: "resource_class_not_found amend.find.groups[0].resources.VCPUS",
@@ -136,6 +139,24 @@ func TestAmendmentErrorsNameTheirField(t *testing.T) {
 	l.postClaim("olga", "?dry_run=true", amendBody(1, addCPU))
 	if got := l.node.View().Tree.Revision(); got != revision {
 		t.Errorf("got the revision %d after refusals and a dry run, want %d", got, revision)
+	}
+}
+
+func TestRefusedMoveSaysWhatTheClaimNeeds(t *testing.T) {
+	l := newStoredLab(t)
+	const aggregate = "a0000000-0000-4000-8000-000000000001"
+	l.want(200, "olga", "POST /v1/populate", `{"providers": [{"name": "eu"},
+		{"name": "host-1", "parent": "eu", "traits": ["COMPUTE_NODE", "HW_CPU_X86_AVX2"], "aggregates": ["`+aggregate+`"], "inventories": {"VCPU": {"total": 4}}},
+		{"name": "host-2", "parent": "eu", "traits": ["COMPUTE_NODE"], "inventories": {"VCPU": {"total": 4}}}]}`)
+	uuid, _ := tree.ParseUUID(aggregate)
+	l.apply(tree.SetName{Of: tree.OfAggregate, UUID: uuid, Name: "gold"})
+	l.want(200, "olga", "POST /v1/claims", `{"find": {"consumers": ["`+claimID(1)+`"], "question": {"below": "eu",
+		"groups": [{"name": "cpu", "resources": {"VCPU": 1}, "traits": ["HW_CPU_X86_AVX2"], "aggregates": ["gold"]}]}}}`)
+	const want = "there is no room for the claim; the claim needs: below eu, member of gold, trait HW_CPU_X86_AVX2; " +
+		`a move keeps the claim's conditions and shape, unless it has "forget" (--forget)`
+	text := l.want(409, "olga", "POST /v1/claims", amendBody(1, `"move": {}`))
+	if got := decoded[struct{ Error wire.Error }](t, text).Error.Message; got != want {
+		t.Errorf("got the message %q, want %q", got, want)
 	}
 }
 

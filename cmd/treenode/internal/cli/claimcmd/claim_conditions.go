@@ -9,6 +9,7 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/conditiontext"
 	"github.com/treenode/treenode/transport/wire"
 )
 
@@ -20,7 +21,7 @@ func allocationRows(ctx context.Context, s *session.Session, allocations []wire.
 		var texts []string
 		classes := map[string][]string{} // by text
 		for _, class := range slices.Sorted(maps.Keys(a.Conditions)) {
-			text := render.Conditions(new(a.Conditions[class]), name)
+			text := conditiontext.Describe(new(a.Conditions[class]), name)
 			if text != "" && classes[text] == nil {
 				texts = append(texts, text)
 			}
@@ -50,7 +51,7 @@ func conditionNames(ctx context.Context, s *session.Session, allocations []wire.
 		for _, c := range a.Conditions {
 			collect(c)
 			for i := range c.EmptyGroups {
-				collect(render.GroupConditions(&c.EmptyGroups[i]))
+				collect(conditiontext.OfGroup(&c.EmptyGroups[i]))
 			}
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/lookup"
-	"github.com/treenode/treenode/cmd/treenode/internal/cli/render"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/search"
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/session"
+	"github.com/treenode/treenode/internal/conditiontext"
 	"github.com/treenode/treenode/internal/gpu"
 	"github.com/treenode/treenode/transport/wire"
 )
@@ -40,7 +40,7 @@ func claimRequire() *cobra.Command {
 			if err := s.Terms.ResolveIn(ctx, &question); err != nil {
 				return err
 			}
-			if !forget && render.Conditions(new(withConditionsOf(wire.Conditions{}, &question, gpu.Class)), strings.Clone) == "" {
+			if !forget && conditiontext.Describe(new(withConditionsOf(wire.Conditions{}, &question, gpu.Class)), strings.Clone) == "" {
 				return cmdutil.Usagef("a condition is required, such as --trait HW_CPU_X86_AVX2")
 			}
 			if q.AsksForGPUs() && !strings.Contains(strings.ToUpper(strings.Join(args[1:], " ")), "GPU") {
