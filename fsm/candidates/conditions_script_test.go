@@ -192,7 +192,10 @@ func (c *claimScript) play(script string) {
 		} else if err == nil {
 			got = c.describe(who, strings.HasSuffix(command, "show"))
 		}
-		if (hasOutcome && got != want) || (!hasOutcome && err != nil) {
+		if !hasOutcome && err != nil {
+			c.t.Fatalf("%s: got the error %v, want success", command, err)
+		}
+		if hasOutcome && got != want {
 			c.t.Fatalf("%s: got %q (error: %v), want %q", command, got, err, want)
 		}
 	}

@@ -31,7 +31,7 @@ func TestSpreadPeers(t *testing.T) {
 		s = mustApply(t, s, step.op)
 		rebuilt, err := recordsOf(s).build()
 		if err != nil {
-			t.Fatalf("%s: %v", step.name, err)
+			t.Fatalf("%s: got the error %v, want a rebuilt state", step.name, err)
 		}
 		for _, state := range []*State{s, rebuilt} {
 			var got []string
