@@ -69,7 +69,7 @@ func Describe(c *wire.Conditions, name func(uuid string) string) string {
 }
 
 // OfGroup returns what a group demands of its providers.
-func OfGroup(g *wire.Group) wire.Conditions {
+func OfGroup(g *wire.EmptyGroup) wire.Conditions {
 	return wire.Conditions{
 		Traits: g.Traits, AnyTraits: g.AnyTraits, Forbidden: g.Forbidden, InTree: g.InTree,
 		Aggregates: g.Aggregates, AnyAggregates: g.AnyAggregates, NotAggregates: g.NotAggregates,

@@ -44,7 +44,7 @@ func TestEveryConditionIsReadAsItWasWritten(t *testing.T) {
 		Groups: []string{"100% a|b", "cpu"}, Traits: []string{"CUSTOM_GONE"}, AnyTraits: [][]string{{"B", "A"}}, Forbidden: []string{"C"},
 		Aggregates: []string{a}, AnyAggregates: [][]string{{b, a}}, NotAggregates: []string{b}, InTree: a, Below: b, Avoid: []string{a, b},
 		InOne: "tree", RootTraits: []string{"D"}, RootForbidden: []string{"E"}, Isolate: true, SameSubtree: [][]string{{"cpu", "my switch"}},
-		EmptyGroups: []wire.Group{{
+		EmptyGroups: []wire.EmptyGroup{{
 			Name: "my switch", Traits: []string{"F"}, AnyTraits: [][]string{{"G", "H"}}, Forbidden: []string{"I"},
 			Aggregates: []string{a}, AnyAggregates: [][]string{{a, b}}, NotAggregates: []string{b}, InTree: a,
 		}},

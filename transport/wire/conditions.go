@@ -21,7 +21,7 @@ type Conditions struct {
 	Isolate       bool       `json:"isolate,omitempty"`
 	SameSubtree   [][]string `json:"same_subtree,omitempty"`
 	// EmptyGroups are the groups of SameSubtree that have no resources.
-	EmptyGroups []Group `json:"empty_groups,omitempty"`
+	EmptyGroups []EmptyGroup `json:"empty_groups,omitempty"`
 	// GPUs is set for GPUs that a filter has selected.
 	GPUs *GPUConditions `json:"gpus,omitempty"`
 	// Spread is the level of FindClaim.Spread. SpreadWith is a UUID that all the claims of that FindClaim share.
@@ -33,6 +33,18 @@ type Conditions struct {
 	Side string `json:"side,omitempty"`
 	// TooMany means that the conditions were too large to store. A move then needs Move.Forget.
 	TooMany bool `json:"too_many,omitempty"`
+}
+
+// EmptyGroup is a remembered [Group] without resources.
+type EmptyGroup struct {
+	Name          string     `json:"name"`
+	Traits        []string   `json:"traits,omitempty"`
+	AnyTraits     [][]string `json:"any_traits,omitempty"`
+	Forbidden     []string   `json:"forbidden,omitempty"`
+	Aggregates    []string   `json:"aggregates,omitempty"`
+	AnyAggregates [][]string `json:"any_aggregates,omitempty"`
+	NotAggregates []string   `json:"not_aggregates,omitempty"`
+	InTree        string     `json:"in_tree,omitempty"`
 }
 
 // GPUConditions are the remembered fields of [GPUs].

@@ -95,7 +95,7 @@ func (b *conditionBuilder) addLists(field string, key condition.Key, lists [][]s
 
 func (b *conditionBuilder) addConditions(c *wire.Conditions) {
 	b.addEach("groups", condition.Group, c.Groups)
-	b.addGroup(&wire.Group{
+	b.addGroup(&wire.EmptyGroup{
 		Traits: c.Traits, AnyTraits: c.AnyTraits, Forbidden: c.Forbidden,
 		Aggregates: c.Aggregates, AnyAggregates: c.AnyAggregates, NotAggregates: c.NotAggregates, InTree: c.InTree,
 	})
@@ -121,7 +121,7 @@ func (b *conditionBuilder) addConditions(c *wire.Conditions) {
 	b.addFlag(condition.TooMany, c.TooMany)
 }
 
-func (b *conditionBuilder) addGroup(g *wire.Group) {
+func (b *conditionBuilder) addGroup(g *wire.EmptyGroup) {
 	b.addEach("traits", condition.Trait, g.Traits)
 	b.addLists("any_traits", condition.Trait, g.AnyTraits)
 	b.addEach("forbidden", condition.NotTrait, g.Forbidden)
@@ -131,15 +131,11 @@ func (b *conditionBuilder) addGroup(g *wire.Group) {
 	b.addOptional("in_tree", condition.InTree, g.InTree)
 }
 
-func (b *conditionBuilder) addEmptyGroup(field string, g *wire.Group) {
+func (b *conditionBuilder) addEmptyGroup(field string, g *wire.EmptyGroup) {
 	group := conditionBuilder{size: b.size + len(g.Name)}
 	switch {
 	case g.Name == "":
 		group.reject("name", "a name is needed")
-	case len(g.Resources) > 0:
-		group.reject("resources", "an empty group has no resources")
-	case len(g.IDs) > 0:
-		group.reject("ids", "an empty group has no ids")
 	case group.size > condition.MaxBytes:
 		group.rejectSize()
 	}

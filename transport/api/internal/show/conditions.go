@@ -71,8 +71,8 @@ func Conditions(set condition.Set) wire.Conditions {
 }
 
 // groupOf converts those conditions that a group can have.
-func groupOf(name string, set condition.Set) wire.Group {
-	g := wire.Group{Name: name}
+func groupOf(name string, set condition.Set) wire.EmptyGroup {
+	g := wire.EmptyGroup{Name: name}
 	for _, w := range set {
 		switch w.Key() { //nolint:exhaustive // Conditions converts the others
 		case condition.Trait:
