@@ -138,6 +138,18 @@ func TestPassedValueDoesNotReplaceDefaultIndex(t *testing.T) {
 	}
 }
 
+func TestValueThatALaterScriptTakesDoesNotReplaceDefaultIndex(t *testing.T) {
+	inHome(t, map[string]string{"train.sh": "train $1 $TREENODE_EACH_SEED", "train.py": `seed = os.environ["TREENODE_EACH_SEED"]`})
+	for _, command := range []string{"bash train.sh", "python3 train.py"} {
+		job := scriptJob("fold=${" + IndexVariable + ":-0}\n" + command + " $fold")
+		job.TaskVariable, job.HasIndex = "TREENODE_EACH_SEED", true
+		job.Placeholders = []Placeholder{{Name: "seed", Variable: job.TaskVariable}}
+		if got := Check(job); got.IndexNames != nil || got.Refusal != nil {
+			t.Errorf("%s: got the indexes %q and the refusal %v, want neither", command, got.IndexNames, got.Refusal)
+		}
+	}
+}
+
 func TestScriptAfterCdIsReadButNotRefused(t *testing.T) {
 	inHome(t, map[string]string{"task.sh": "train runs/$" + IndexVariable})
 	for dir, want := range map[string]bool{"~": true, ".": true, "$PWD": true, "other": false, "$1": false, "$1/..": false} {
