@@ -240,14 +240,15 @@ func (s screen) claimHeader() []string {
 
 // claimCells returns the cells below claimHeader.
 func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
-	command := label(cmp.Or(h.Name, h.JobName), h.Command)
+	id := cmp.Or(h.JobID, jobid.Of(h.Consumer))
+	command := label(cmp.Or(jobid.JobName(h.Name, id), h.JobName), h.Command)
 	if h.PID != 0 && (!claimed || s.wide) {
 		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))
 	}
 	if s.wide {
 		return []string{render.OrDash(h.Project), render.OrDash(cmp.Or(h.Consumer, h.JobID)), render.OrDash(command)}
 	}
-	return []string{render.OrDash(cmp.Or(h.JobID, jobid.Of(h.Consumer))), render.OrDash(command)}
+	return []string{render.OrDash(id), render.OrDash(command)}
 }
 
 func label(name, command string) string {

@@ -192,3 +192,13 @@ func TestIDsAndReasonsFitIntoEightyColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestJobIsShownByTheNameThatSelectsIt(t *testing.T) {
+	const consumer = "53999fda-0000-4000-8000-000000000001"
+	for claimName, want := range map[string]string{"pipe#53999fda": "make [pipe]", "pipe#12": "make [pipe#12]"} {
+		cells := screen{}.claimCells(&wire.StatusHolder{Consumer: consumer, Name: claimName, Command: "make"}, true)
+		if got := cells[len(cells)-1]; got != want {
+			t.Errorf("claim %q: got %q, want %q", claimName, got, want)
+		}
+	}
+}
