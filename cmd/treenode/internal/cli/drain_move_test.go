@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -95,6 +96,22 @@ func TestDrainForecastCountsEarlierMoves(t *testing.T) {
 		if want := [...]int{2, 2, 1}; got != want {
 			t.Errorf("with %q, got %v claims that move to each host and that stay, want %v:\n%s", flag, got, want, out)
 		}
+	}
+}
+
+func TestDrainSearchesOnceForEqualClaimsThatStay(t *testing.T) {
+	n := storeToEvacuate(t, "new --name vm --count 3 --find VCPU=1,IPV4_ADDRESS=1 --trait CUSTOM_TAPE",
+		"new --name web --below old --find VCPU=1,IPV4_ADDRESS=1")
+	var searches atomic.Int64
+	n.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/claims" {
+			searches.Add(1)
+		}
+		next.ServeHTTP(w, r)
+	})
+	wantMoves(t, n, "old", cmdutil.ExitFailure, map[string]string{"vm-1": "stays", "vm-2": "stays", "vm-3": "stays", "web": "moved fast"})
+	if got := searches.Load(); got != 2 {
+		t.Errorf("got %d searches, want one for each of the two kinds of claim", got)
 	}
 }
 
