@@ -300,6 +300,27 @@ func TestAdditionIsLikeWhatItReplaces(t *testing.T) {
 	}
 }
 
+// Each allocation may have its own conditions, so only their total limits the work of an amendment.
+func TestTooManyDifferentConditionsRefuseASearch(t *testing.T) {
+	lines := []string{"a host VCPU=8", "b host VCPU=8 DISK_GB=999"}
+	claim := tree.ConsumerClaim{Consumer: scriptConsumer(0)}
+	for i := range 100 {
+		disk := fmt.Sprint("disk", i)
+		lines = append(lines, "a/"+disk+" DISK_GB=1")
+		var avoided condition.Set
+		for j := range 40 {
+			avoided = avoided.With(uuidWord(condition.Avoid, testUUID(1<<20+40*i+j)))
+		}
+		claim.Allocations = append(claim.Allocations, tree.AllocationOf{Provider: tree.ByName(disk), Class: "DISK_GB", Amount: 1, Conditions: avoided.String()})
+	}
+	(&claimScript{t, mustApply(t, farmOf(t, lines...), tree.Claim{Consumers: []tree.ConsumerClaim{claim}})}).play(`
+		move => refused at move
+		add VCPU=1 => refused at find
+		put a:VCPU=1 => refused at add
+		drop disk0
+		move --forget => b:DISK_GB=99`)
+}
+
 // Each of two moves that were chosen in the same state is right alone, but together they would join two replicas.
 func TestSimultaneousSpreadMovesConflict(t *testing.T) {
 	c := &claimScript{t, farmOf(t, perHost("a b c", "@ CUSTOM_HOST VCPU=8")...)}
