@@ -42,6 +42,9 @@ var (
 		"b host VCPU=8", "b/b-t4 PGPU=1 " + t4, "b/b-t4b PGPU=1 " + t4, "b/b-passed " + h100,
 		"c host VCPU=8", "c/c-h100 PGPU=1 " + h100, "c/c-t4 PGPU=1 " + t4,
 	}
+	labs = slices.Concat(
+		[]string{"campus +1", "seats shares +1 CUSTOM_LICENCE=9"}, perHost("x y", "campus/@", "@/@1 CUSTOM_BENCH=1", "@/@2 CUSTOM_BENCH=1"),
+	)
 	regions = slices.Concat([]string{"us", "eu", "us/u CUSTOM_RACK", "eu/e CUSTOM_RACK", "eu/f CUSTOM_RACK"}, perHost("u e f", "@/@1 host VCPU=8", "@/@2 host VCPU=8"))
 )
 
@@ -164,6 +167,22 @@ func TestRulesOfConditions(t *testing.T) {
 			add MEMORY_MB=1
 			drop VCPU
 			move => eu2:MEMORY_MB=1`},
+		{"an addition stays in the stored place", labs, `
+			new CUSTOM_BENCH=2 --below=x
+			add CUSTOM_BENCH=1 => no room
+			add CUSTOM_LICENCE=1 => x1:CUSTOM_BENCH=1 x2:CUSTOM_BENCH=1 seats:CUSTOM_LICENCE=1
+			add CUSTOM_BENCH=1 --below=y
+			add CUSTOM_BENCH=1 => x1:CUSTOM_BENCH=1 x2:CUSTOM_BENCH=1 seats:CUSTOM_LICENCE=1 y1:CUSTOM_BENCH=1 y2:CUSTOM_BENCH=1`},
+		{"unless that is one thing", labs, `
+			new CUSTOM_BENCH=1 --below=x1
+			add CUSTOM_BENCH=1 => x1:CUSTOM_BENCH=1 x2:CUSTOM_BENCH=1`},
+		{"or has no computers", []string{"nets", "nets/net shares +1 CUSTOM_VLAN=9", "a host +1 VCPU=8"}, `
+			new CUSTOM_VLAN=1 --below=nets
+			show => net:CUSTOM_VLAN=1(below=nets)
+			add VCPU=1 => net:CUSTOM_VLAN=1 a:VCPU=1`},
+		{"a claim that spans machines grows only within its place", regions, `
+			new VCPU=16 --below=e --in-one=tree
+			add VCPU=1 => no room`},
 		{"an amount of a move is a total", append([]string{"nfs shares +1 DISK_GB=999"}, fastAndSlow...), `
 			new cpu:VCPU=1,CUSTOM_FAST DISK_GB=100
 			move VCPU=4 DISK_GB=100 => nfs:DISK_GB=100 fast2:VCPU=4
@@ -297,6 +316,29 @@ func TestAdditionIsLikeWhatItReplaces(t *testing.T) {
 	choice.Amend.Drop = []Part{{Provider: "private2"}}
 	if got, want := outcomeOf(c.state, choice), "slow:VCPU=1 private1:IPV4_ADDRESS=@10.1.0.1"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// An amendment that replaces the claim's machine finds the new one in the same place.
+func TestAdditionStaysInThePlaceOfWhatItReplaces(t *testing.T) {
+	s := farmOf(t, "us +1", "eu +1 CUSTOM_EU", "us/us1 host VCPU=4", "eu/eu1 host VCPU=8", "seats shares +1 CUSTOM_LICENCE=9")
+	eu := testUUID(2)
+	for name, confine := range map[string]func(*Request){
+		"below":      func(r *Request) { r.Below = eu },
+		"in_tree":    func(r *Request) { r.Groups[0].InTree = eu },
+		"root_trait": func(r *Request) { r.RootRequired = []string{"CUSTOM_EU"} },
+	} {
+		first := newClaim(web, groupOf("", "VCPU=1"), groupOf("seat", "CUSTOM_LICENCE=1"))
+		first.Remember = true
+		confine(&first.Request)
+		_, next, err := Choose(s, 2, first)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		replacement := amendment(web, Amendment{Drop: []Part{{Class: "VCPU"}}}, groupOf("", "VCPU=2"))
+		if got, want := outcomeOf(next, replacement), "eu1:VCPU=2"; !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want it to have %q", name, got, want)
+		}
 	}
 }
 
