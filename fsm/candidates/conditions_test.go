@@ -234,6 +234,11 @@ func TestRulesOfConditions(t *testing.T) {
 			move --from=r --keep => r1:VCPU=1 r:CUSTOM_WATT=2 s:CUSTOM_WATT=2 s1:VCPU=1
 			drop r1
 			show => s:CUSTOM_WATT=2 s1:VCPU=1`},
+		{"the target is no machine on which something stays", perHost("a b c", "@ host VCPU=8 DISK_GB=9"), `
+			name a:VCPU=1 b:DISK_GB=1
+			move --from=a --keep => a:VCPU=1 b:DISK_GB=1 c:VCPU=1
+			drop c
+			show => a:VCPU=1 b:DISK_GB=1`},
 		{"a lone side is no migration", fastAndSlow, `
 			name slow:VCPU=1
 			move --keep
@@ -361,6 +366,23 @@ func TestTooManyDifferentConditionsRefuseASearch(t *testing.T) {
 		put a:VCPU=1 => refused at add
 		drop disk0
 		move --forget => b:DISK_GB=99`)
+}
+
+// Whoever follows the advice of a refusal ends the migration, and loses nothing else.
+func TestRefusalSaysHowToEndAMigration(t *testing.T) {
+	farm := slices.Concat(perHost("r s", "@ +1 CUSTOM_WATT=9", "@/@1 host VCPU=8", "@/@2 host VCPU=8"), perHost("n m", "@ shares +1 IPV4_ADDRESS=9 CUSTOM_VLAN=9"))
+	for _, c := range []struct{ claim, move, source, target string }{
+		{"r1:VCPU=1", "", "r1", "r2"},
+		{"r1:VCPU=1 n:IPV4_ADDRESS=1 m:CUSTOM_VLAN=1", "--from=n", "n", "m:IPV4_ADDRESS"},
+		{"r1:VCPU=1 r2:VCPU=1", "--from=r --in-one=tree", "r1:VCPU r2:VCPU", "s1:VCPU s2:VCPU"},
+	} {
+		script := &claimScript{t, farmOf(t, farm...)}
+		script.play("name " + c.claim + "\nmove --keep " + c.move)
+		_, err := script.run("move")
+		if want := fmt.Sprintf("drop %s to finish that, or %s to abort it", c.source, c.target); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the error %v, want one that says %q", c.claim, err, want)
+		}
+	}
 }
 
 // Each of two moves that were chosen in the same state is right alone, but together they would join two replicas.
