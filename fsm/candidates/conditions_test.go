@@ -76,6 +76,19 @@ func TestRulesOfConditions(t *testing.T) {
 			add more:VCPU=1 => c:VCPU=2
 			move => a:VCPU=2
 			show => a:VCPU=2(group=more trait=CUSTOM_RDMA)`},
+		{"also once the claim has such a device", slices.Concat(
+			[]string{"plain host VCPU=8", "plain/plain-nic SRIOV_NET_VF=4"},
+			perHost("a b", "@ host VCPU=8", "@/@-nic SRIOV_NET_VF=4", "@/@-rdma CUSTOM_RDMA SRIOV_NET_VF=4"),
+		), `
+			new VCPU=1 CUSTOM_RDMA => a:VCPU=1
+			put a-rdma:SRIOV_NET_VF=1
+			move => b:VCPU=1 b-rdma:SRIOV_NET_VF=1
+			move
+			show => a:VCPU=1(trait=CUSTOM_RDMA) a-rdma:SRIOV_NET_VF=1`},
+		{"and parts that stay apart", perHost("a b", "@ host VCPU=8", "@/@0 DISK_GB=9", "@/@1 DISK_GB=9", "@/@-rdma CUSTOM_RDMA SRIOV_NET_VF=4"), `
+			new VCPU=1 CUSTOM_RDMA x:DISK_GB=1 y:DISK_GB=1 --isolate
+			add SRIOV_NET_VF=1
+			move => b:VCPU=1 b0:DISK_GB=1 b1:DISK_GB=1 b-rdma:SRIOV_NET_VF=1`},
 		{"what one provider gave stays together", withNUMA, `
 			name a0-nic:SRIOV_NET_VF=4
 			1 name b0-nic:SRIOV_NET_VF=1 b1-nic:SRIOV_NET_VF=1

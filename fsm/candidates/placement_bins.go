@@ -31,7 +31,7 @@ func (b *problem) isUnconstrained() bool {
 					return false
 				}
 			}
-			if p.isolate && slot.suffixed {
+			if slot.isolated {
 				sums[width-1]++
 				if sums[width-1] > 1 {
 					return false
@@ -147,7 +147,7 @@ func (b *problem) binsOf(targetIdx int32, eligibleSlots []int32) ([]bin, bool) {
 	if p.isolate {
 		var slots []int32
 		for _, s := range eligibleSlots {
-			if p.slots[s].suffixed {
+			if p.slots[s].isolated {
 				slots = append(slots, s)
 			}
 		}
