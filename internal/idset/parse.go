@@ -124,6 +124,9 @@ func ParseStored(text string) (Ranges, error) { return parseRanges(text, false) 
 func CheckEntry(text string) error {
 	numParts, numIDs := 0, 0
 	for part := range strings.SplitSeq(text, ",") {
+		if numParts > numIDs && len(part) == 3 && strings.Trim(part, "0123456789") == "" { // as in 1-65,535
+			return errors.New("an entry of the list has a comma that may separate thousands; remove the comma, or put a space after it")
+		}
 		part = strings.TrimSpace(part)
 		if _, err := parseRange(part, true); err != nil {
 			return err
