@@ -172,6 +172,9 @@ func TestNamesInConditionsNeedTheRightToReadProviders(t *testing.T) {
 		if strings.Contains(text, "avoid=box_gpu1") != c.shown || strings.Contains(text, "box") != c.shown {
 			t.Errorf("%s: got %s, want the provider's name shown = %t", c.token, text, c.shown)
 		}
+		if !strings.Contains(strings.ReplaceAll(text, " ", ""), `"kind":"conditions"`) {
+			t.Errorf("%s: got %s, want a change of conditions", c.token, text)
+		}
 	}
 }
 
