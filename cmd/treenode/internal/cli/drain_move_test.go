@@ -2,7 +2,11 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
+	"maps"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -104,7 +108,7 @@ func TestDrainSearchesOnceForEqualClaimsThatStay(t *testing.T) {
 		"new --name web --below old --find VCPU=1,IPV4_ADDRESS=1")
 	var searches atomic.Int64
 	n.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/claims" {
+		if r.URL.Path == "/v1/claims" && !r.URL.Query().Has(wire.ParamDryRun) { // a dry run checks the cluster's level
 			searches.Add(1)
 		}
 		next.ServeHTTP(w, r)
@@ -112,6 +116,49 @@ func TestDrainSearchesOnceForEqualClaimsThatStay(t *testing.T) {
 	wantMoves(t, n, "old", cmdutil.ExitFailure, map[string]string{"vm-1": "stays", "vm-2": "stays", "vm-3": "stays", "web": "moved fast"})
 	if got := searches.Load(); got != 2 {
 		t.Errorf("got %d searches, want one for each of the two kinds of claim", got)
+	}
+}
+
+// The disk that a claim keeps in a shared pool needs no room on its new host.
+func TestDrainForecastIgnoresWhatAClaimKeeps(t *testing.T) {
+	n := storeToEvacuate(t)
+	succeed(t, n, "apply", "-f", applied(t, `providers:
+- {name: volumes, traits: [MISC_SHARES_VIA_AGGREGATE], aggregates: [site], inventories: {DISK_GB: 100}}
+- {name: old-disk, inventories: {DISK_GB: 20}}
+`))
+	succeed(t, n, "cordon", "slow")
+	// Claims are tried in the order of their UUIDs.
+	for i, claim := range []string{"a old-disk:DISK_GB=10", "b old-disk:DISK_GB=10", "c volumes:DISK_GB=5"} {
+		succeed(t, n, strings.Fields(fmt.Sprintf("claim replace 00000000-0000-4000-8000-00000000000%d old:VCPU=1 --name %s", i+1, claim))...)
+	}
+	want := map[string]string{"a": "moved fast", "b": "stays", "c": "moved fast"}
+	wantMoves(t, n, "old --dry-run", cmdutil.ExitOK, want)
+	wantMoves(t, n, "old", cmdutil.ExitFailure, want)
+}
+
+func TestDrainMovesNothingBeforeTheClusterStoresConditions(t *testing.T) {
+	n := storeToEvacuate(t, "new --name web "+webOnOld)
+	n.Always(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/claims" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		response := httptest.NewRecorder()
+		next.ServeHTTP(response, r)
+		var result wire.Result
+		if err := json.Unmarshal(response.Body.Bytes(), &result); err != nil {
+			t.Errorf("got the response %s: %v", response.Body, err)
+		}
+		result.Changes = slices.DeleteFunc(result.Changes, func(c wire.Change) bool { return c.Kind == "conditions" })
+		maps.Copy(w.Header(), response.Header())
+		w.Header().Del("Content-Length")
+		if err := json.NewEncoder(w).Encode(result); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, flag := range []string{"", "--keep-source --wait 1ms"} {
+		wantOutput(t, cmdutil.ExitRejected, "drain rack-1 --move --endpoint "+n.URL+" "+flag, "needs format level 15", "rack-1 stays cordoned")
+		wantClaimOfWeb(t, n, webOnOld)
 	}
 }
 
