@@ -35,7 +35,7 @@ type Conditions struct {
 	TooMany bool `json:"too_many,omitempty"`
 }
 
-// EmptyGroup is a remembered [Group] without resources.
+// EmptyGroup is a remembered [Group] without resources. As in [Conditions], a request may give a name in place of a UUID.
 type EmptyGroup struct {
 	Name          string     `json:"name"`
 	Traits        []string   `json:"traits,omitempty"`
