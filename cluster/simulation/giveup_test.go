@@ -198,9 +198,15 @@ func TestClaimArrivesTooLate(t *testing.T) {
 			id, _ := client.NewRequestID()
 			wantReplay(tooLate(id, hold))
 		}
-		wantReplay(tooLate("", func(ctx context.Context, c *client.Client) error {
+		claim := func(ctx context.Context, c *client.Client) error {
 			_, err := c.ClaimInTurn(ctx, f, -1, nil)
 			return err
-		}))
+		}
+		if id := tooLate("", claim); id != "" {
+			o.t.Errorf("got the request ID %s of a released claim, want none", id)
+		}
+		o.release(o.take("after a late claim"))
+		id, _ := client.NewRequestID()
+		wantReplay(tooLate(id, claim))
 	})
 }

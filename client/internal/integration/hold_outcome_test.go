@@ -245,8 +245,8 @@ func TestInterruptedWaitReleasesALateGrant(t *testing.T) {
 			f := taskClaim()
 			f.LeaseSeconds = test.lease
 			_, err := c.ClaimInTurn(ctx, f, time.Minute, nil)
-			if !errors.Is(err, context.Canceled) || client.IsUnknown(err) != test.wantRemaining || r.has(taskUUID) != test.wantRemaining {
-				t.Errorf("%s: got %v and a claim: %t; want a cancellation, with an unknown outcome and a claim: %t", name, err, r.has(taskUUID), test.wantRemaining)
+			if !errors.Is(err, context.Canceled) || !client.IsUnknown(err) || r.has(taskUUID) != test.wantRemaining {
+				t.Errorf("%s: got %v and a claim: %t; want a cancellation with an unknown outcome, and a claim: %t", name, err, r.has(taskUUID), test.wantRemaining)
 			}
 			time.Sleep(time.Second) // the slow handler ends
 		})
