@@ -50,7 +50,7 @@ func (s Set) MapReferences(f func(key Key, value string) string) Set {
 func (s Set) Readable() string {
 	texts := make([]string, len(s))
 	for i, w := range s {
-		switch w.Key() { //nolint:exhaustive // the other keys need no special form
+		switch w.Key() {
 		case Anchor:
 			name, group := w.AnchoredGroup()
 			texts[i] = string(Anchor) + "=" + name + "(" + group.Readable() + ")"
