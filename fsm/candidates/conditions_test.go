@@ -351,7 +351,7 @@ func TestAdditionStaysInThePlaceOfWhatItReplaces(t *testing.T) {
 		confine(&first.Request)
 		_, next, err := Choose(s, 2, first)
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: got the error %v, want the first claim", name, err)
 		}
 		replacement := amendment(web, Amendment{Drop: []Part{{Class: "VCPU"}}}, groupOf("", "VCPU=2"))
 		if got, want := outcomeOf(next, replacement), "eu1:VCPU=2"; !strings.Contains(got, want) {
