@@ -11,6 +11,9 @@ import (
 	"github.com/treenode/treenode/cmd/treenode/internal/openstack/migrate"
 )
 
+// poolClass is a standard class that may have ids of any kind.
+const poolClass = "SRIOV_NET_VF"
+
 // storeWithPools returns a store with a provider for each inventory that has a total or ids.
 func storeWithPools(t *testing.T, pools ...client.Inventory) *clienttest.Store {
 	t.Helper()
@@ -18,7 +21,7 @@ func storeWithPools(t *testing.T, pools ...client.Inventory) *clienttest.Store {
 	var providers []client.PopulateProvider
 	for n, i := range pools {
 		if i.Total != 0 || i.IDs != "" {
-			class := "IPV4_ADDRESS"
+			class := poolClass
 			if i.IDs == "" {
 				class = "VCPU"
 			}
@@ -48,7 +51,7 @@ func TestSpacesSurviveExportAndImport(t *testing.T) {
 		runImport(t, source, to, migrate.PlanOptions{})
 		target, _ := readCluster(t, connect(t, to.URL))
 		for n, p := range target.Providers {
-			if got := p.Inventories["IPV4_ADDRESS"]; got != source.Providers[n].Inventories["IPV4_ADDRESS"] || got.Space != pools[n].Space {
+			if got := p.Inventories[poolClass]; got != source.Providers[n].Inventories[poolClass] || got.Space != pools[n].Space {
 				t.Errorf("got the inventory %+v, want that of %+v", got, pools[n])
 			}
 		}
@@ -59,9 +62,9 @@ func TestOlderExportWithOverlapsIsImportedWhole(t *testing.T) {
 	source, _ := readCluster(t, connect(t, storeWithPools(t,
 		client.Inventory{IDs: "10.0.0.1-10.0.0.9"}, client.Inventory{IDs: "10.0.0.9,255.0.0.0-255.0.0.0", Space: "x"}, client.Inventory{IDs: "255.0.0.0-255.0.0.0"}).URL))
 	for n, ids := range map[int]string{1: "10.0.0.9,255.0.0.0", 2: "255.0.0.0"} { // as format level 13 has them
-		i := source.Providers[n].Inventories["IPV4_ADDRESS"]
+		i := source.Providers[n].Inventories[poolClass]
 		i.IDs, i.Space = ids, ""
-		source.Providers[n].Inventories["IPV4_ADDRESS"] = i
+		source.Providers[n].Inventories[poolClass] = i
 	}
 	source.UpgradeIDs()
 	to := clienttest.New(t)
