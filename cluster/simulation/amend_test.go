@@ -3,12 +3,9 @@ package simulation
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
@@ -16,9 +13,6 @@ import (
 	"github.com/treenode/treenode/fsm/candidates"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/idset"
-	"github.com/treenode/treenode/internal/testing/simnet"
-	"github.com/treenode/treenode/internal/testing/slowtest"
-	"github.com/treenode/treenode/internal/testing/testseed"
 )
 
 // amenders is the number of clients that change one claim.
@@ -45,31 +39,13 @@ type amendEvent struct {
 
 // amendRun is a history in which clients amend and replace one claim.
 type amendRun struct {
-	poolRun
+	*workload
 	consumer tree.UUID
 	events   []amendEvent // guarded by lock
 }
 
 func TestAmendmentsAmidFaults(t *testing.T) {
-	slowtest.Skip(t)
-	first := testseed.Get(t)
-	counts := map[string]int{}
-	for i := range uint64(max(1, historyCount()/6)) { //nolint:gosec // a small count
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			dir := dataDir(t)
-			synctest.Test(t, func(t *testing.T) {
-				r := &amendRun{poolRun: poolRun{history: newHistory(t, first+i, dir), counts: counts}}
-				defer r.close()
-				r.play()
-			})
-		})
-	}
-	t.Log(counts)
-	for _, what := range []string{"replacement", "named addition", "found addition", "move", "repeated"} {
-		if counts[what] == 0 {
-			t.Errorf("got no write of the kind %q, want some", what)
-		}
-	}
+	playWorkloads(t, func(w *workload) { (&amendRun{workload: w}).play() }, "replacement", "named addition", "found addition", "move", "repeated")
 }
 
 func (r *amendRun) play() {
@@ -79,31 +55,21 @@ func (r *amendRun) play() {
 	random := r.random(8)
 	ops := []tree.Op{tree.CreateProvider{UUID: requestID(random), Name: poolName(0)}, tree.SetInventories{Provider: poolRef(0), Inventories: poolInventories(1, 1001)}}
 	for _, name := range amendHosts {
-		ops = append(ops, tree.CreateProvider{UUID: requestID(random), Name: name, Parent: poolRef(0)},
-			tree.SetInventories{Provider: tree.ByName(name), Inventories: total(1000)},
-			tree.ChangeTraits{Mode: tree.Add, Provider: tree.ByName(name), Traits: []string{"COMPUTE_NODE"}})
+		ops = append(ops, createMachine(random, name, poolName(0), total(1000))...)
 	}
 	r.consumer = requestID(random)
 	r.mustChange(random, append(ops, r.replacement(0))...)
-	r.read(random)
+	r.observe(random)
 
-	var working sync.WaitGroup
-	for i := range uint64(amenders) {
-		working.Go(func() {
-			// The pauses are multiples of a common period, so that the clients often write at the same moment.
-			const period = 200 * time.Millisecond
-			for random := r.random(300 + i); !r.healing.Load(); time.Sleep(time.Until(time.Now().Truncate(period).Add(period << random.IntN(3)))) {
-				r.write(random)
-				r.read(random)
-			}
-		})
+	client := func(random *rand.Rand) {
+		r.write(random)
+		r.observe(random)
+		// The pauses are multiples of a common period, so that the clients often write at the same moment.
+		const period = 200 * time.Millisecond
+		time.Sleep(time.Until(time.Now().Truncate(period).Add(period << random.IntN(3))))
 	}
-	r.inject()
-	r.healing.Store(true)
-	r.heal()
-	r.network.SetConditions(simnet.Conditions{})
-	working.Wait()
-	r.read(random)
+	r.amidFaults(slices.Repeat([]func(*rand.Rand){client}, amenders)...)
+	r.observe(random)
 	r.compareWithModel()
 }
 
@@ -157,12 +123,8 @@ func (r *amendRun) write(random *rand.Rand) {
 	r.record(e)
 }
 
-func (r *amendRun) read(random *rand.Rand) {
-	var view *cluster.View
-	r.retry(random, func(ctx context.Context, node *cluster.Node) (err error) {
-		view, err = node.Read(ctx, cluster.Linearizable, 0)
-		return err
-	})
+func (r *amendRun) observe(random *rand.Rand) {
+	view := r.read(random)
 	claim, ok := view.Tree.FindConsumer(r.consumer)
 	if !ok || len(claim.Allocations()) != 2 {
 		r.t.Errorf("at index %d, the claim is not on exactly one host and the pool", view.Index)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/treenode/treenode/cluster"
 	"github.com/treenode/treenode/fsm/tree"
@@ -33,39 +32,13 @@ func claimIDs(w *write) tree.Op {
 	return tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: idConsumer(w.client), Allocations: allocations}}}
 }
 
-func TestRestoredPoolSkipsIDs(t *testing.T) {
-	dir := dataDir(t)
-	synctest.Test(t, func(t *testing.T) {
-		h := newHistory(t, 1, dir)
-		defer h.close()
-		h.nodes = h.nodes[:1]
-		h.nodes[0].config.Join = nil
-		h.numbered, h.restored = true, true
-		view, ok := h.begin()
-		if !ok {
-			return
-		}
-		next, _, err := view.Tree.Apply(0, tree.Txn{Ops: []tree.Op{claimIDs(&write{ids: 1})}}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c, _ := next.FindConsumer(idConsumer(0))
-		if got, want := c.IDs(0).At(0), (idset.ID{Lo: poolIDs / 2}); got != want {
-			t.Errorf("got the id %v after a restore, want %v", got, want)
-		}
-	})
-}
-
 // checkIDs compares the ids in each view with those that the writes up to its revision give out.
-func (r *record) checkIDs(t testing.TB, first, last *cluster.View, restored bool) {
+func (r *record) checkIDs(t testing.TB, first, last *cluster.View) {
 	t.Helper()
 	writes := slices.SortedFunc(slices.Values(r.writes), func(a, b *write) int { return cmp.Compare(a.revision, b.revision) })
 	reads := append(slices.Clone(r.reads), &read{view: last, node: "the end"})
 	slices.SortFunc(reads, func(a, b *read) int { return cmp.Compare(a.view.Tree.Revision(), b.view.Tree.Revision()) })
 	held, next := make([][]int, writers), 0
-	if restored {
-		next = poolIDs / 2
-	}
 	for _, x := range reads {
 		if x.view.Tree.Revision() < first.Tree.Revision() {
 			continue

@@ -1,22 +1,15 @@
 package simulation
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/treenode/treenode/cluster"
-	"github.com/treenode/treenode/fsm"
 	"github.com/treenode/treenode/fsm/tree"
 	"github.com/treenode/treenode/internal/idset"
-	"github.com/treenode/treenode/internal/testing/simnet"
-	"github.com/treenode/treenode/internal/testing/slowtest"
-	"github.com/treenode/treenode/internal/testing/testseed"
 )
 
 const (
@@ -28,12 +21,9 @@ const (
 
 // poolRun is a history in which programs use ids, while an operator rearranges their pools.
 type poolRun struct {
-	*history // of the current cluster
-	holders  [poolHolders]idHolder
-
-	lock   sync.Mutex
-	users  map[idset.ID]tree.UUID // the ids that a program is using
-	counts map[string]int
+	*workload
+	holders [poolHolders]idHolder
+	users   map[idset.ID]tree.UUID // the ids that a program is using; guarded by lock
 }
 
 // idHolder is a program. It uses the ids that it has first seen in its claim, until just before its release.
@@ -43,29 +33,12 @@ type idHolder struct {
 }
 
 func TestPoolsAmidFaults(t *testing.T) {
-	slowtest.Skip(t)
-	first := testseed.Get(t)
-	counts := map[string]int{}
-	for i := range uint64(max(1, historyCount()/6)) { //nolint:gosec // a small count
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			dirs := [2]string{dataDir(t), dataDir(t)}
-			synctest.Test(t, func(t *testing.T) {
-				r := &poolRun{history: newHistory(t, first+i, dirs[0]), users: map[idset.ID]tree.UUID{}, counts: counts}
-				defer func() { r.close() }()
-				r.play(dirs[1])
-			})
-		})
-	}
-	t.Log(counts)
-	for _, what := range []string{"claims", "splits", "merges", "moved claims", "cordons", "claims refused by a cordon", "careless changes refused", "claims made again"} {
-		if counts[what] == 0 {
-			t.Errorf("got no %s, want some", what)
-		}
-	}
+	playWorkloads(t, func(w *workload) { (&poolRun{workload: w, users: map[idset.ID]tree.UUID{}}).play() },
+		"claims", "splits", "merges", "moved claims", "cordons", "claims refused by a cordon", "careless changes refused", "claims made again")
 }
 
 // play runs the programs amid faults twice, with a restore in between.
-func (r *poolRun) play(restoredDir string) {
+func (r *poolRun) play() {
 	if _, ok := r.begin(); !ok {
 		return
 	}
@@ -79,8 +52,7 @@ func (r *poolRun) play(restoredDir string) {
 	if r.t.Failed() {
 		return
 	}
-	r.close()
-	r.history = newHistory(r.t, r.seed+1<<32, restoredDir)
+	r.loseCluster()
 	if restored, ok := r.restoreFrom(backup); ok {
 		r.repair(restored)
 		r.work()
@@ -88,22 +60,12 @@ func (r *poolRun) play(restoredDir string) {
 }
 
 // work runs the holders and the operator amid faults, and returns a state from that time.
-func (r *poolRun) work() (backup *cluster.View) {
-	var working sync.WaitGroup
+func (r *poolRun) work() *cluster.View {
+	clients := []func(*rand.Rand){r.operate}
 	for i := range r.holders {
-		working.Go(func() { r.hold(&r.holders[i], r.random(300+uint64(i))) }) //nolint:gosec // small
+		clients = append(clients, func(random *rand.Rand) { r.hold(&r.holders[i], random) })
 	}
-	working.Go(func() { r.operate(r.random(9)) })
-	working.Go(func() {
-		random := r.random(10)
-		time.Sleep(between(random, faultDuration/2, faultDuration-5*time.Second))
-		backup = r.current(random)
-	})
-	r.inject()
-	r.healing.Store(true)
-	r.heal()
-	r.network.SetConditions(simnet.Conditions{})
-	working.Wait()
+	backup := r.amidFaults(clients...)
 	last := r.current(r.random(11))
 	for i := range r.holders {
 		r.checkHolder(&r.holders[i], last)
@@ -117,12 +79,6 @@ func (r *poolRun) work() (backup *cluster.View) {
 // repair follows the manual's steps after a restore.
 func (r *poolRun) repair(restored *cluster.View) {
 	random := r.random(12)
-	var cordon, uncordon []tree.Op
-	for i := range pools {
-		cordon = append(cordon, tree.CordonProvider{Provider: poolRef(i)})
-		uncordon = append(uncordon, tree.UncordonProvider{Provider: poolRef(i)})
-	}
-	r.mustChange(random, cordon...)
 	for c := range restored.Tree.Consumers(tree.UUID{}) {
 		if !slices.ContainsFunc(r.holders[:], func(h idHolder) bool { return h.consumer == c.UUID() && len(h.ids) > 0 }) {
 			r.mustChange(random, tree.Release{Consumers: []tree.UUID{c.UUID()}})
@@ -135,26 +91,28 @@ func (r *poolRun) repair(restored *cluster.View) {
 			r.count("claims made again", 1)
 		}
 	}
-	r.mustChange(random, uncordon...)
+	for p := range restored.Tree.Cordoned(0) { // the operator was stopped in the middle of a step
+		r.mustChange(random, tree.UncordonProvider{Provider: tree.ByName(p.Name())})
+	}
+	r.mustChange(random, tree.OpenIDs{})
 }
 
-// hold claims ids, uses them and releases them, again and again. It keeps its last claim.
+// hold takes one step of a program: it claims ids, checks them or releases them.
 func (r *poolRun) hold(h *idHolder, random *rand.Rand) {
-	for ; !r.healing.Load(); time.Sleep(between(random, 10*time.Millisecond, 400*time.Millisecond)) {
-		switch {
-		case len(h.ids) == 0:
-			r.claim(h, random)
-		case random.IntN(4) > 0:
-			r.checkHolder(h, r.current(random))
-		default:
-			r.lock.Lock()
-			for _, id := range h.ids {
-				delete(r.users, id)
-			}
-			r.lock.Unlock()
-			h.ids = nil
-			r.mustChange(random, tree.Release{Consumers: []tree.UUID{h.consumer}})
+	time.Sleep(between(random, 10*time.Millisecond, 400*time.Millisecond))
+	switch {
+	case len(h.ids) == 0:
+		r.claim(h, random)
+	case random.IntN(4) > 0:
+		r.checkHolder(h, r.current(random))
+	default:
+		r.lock.Lock()
+		for _, id := range h.ids {
+			delete(r.users, id)
 		}
+		r.lock.Unlock()
+		h.ids = nil
+		r.mustChange(random, tree.Release{Consumers: []tree.UUID{h.consumer}})
 	}
 }
 
@@ -194,33 +152,32 @@ func (r *poolRun) checkHolder(h *idHolder, view *cluster.View) {
 
 // operate changes the pools. Its plans may be outdated or careless, so the cluster must refuse those that would do harm.
 func (r *poolRun) operate(random *rand.Rand) {
-	for ; !r.healing.Load(); time.Sleep(between(random, 10*time.Millisecond, 300*time.Millisecond)) {
-		view, pool := r.current(random), random.IntN(pools)
-		switch random.IntN(6) {
-		case 0:
-			r.mustChange(random, tree.CordonProvider{Provider: poolRef(pool)})
-			r.count("cordons", 1)
-			cordoned := r.current(random)
-			time.Sleep(between(random, 0, time.Second))
-			for c := range r.current(random).Tree.Consumers(tree.UUID{}) {
-				if _, old := cordoned.Tree.FindConsumer(c.UUID()); !old && c.Allocations()[0].Provider.Name() == poolName(pool) {
-					r.t.Errorf("claim %v got new ids from the cordoned %s", c.UUID(), poolName(pool))
-				}
+	time.Sleep(between(random, 10*time.Millisecond, 300*time.Millisecond))
+	view, pool := r.current(random), random.IntN(pools)
+	switch random.IntN(6) {
+	case 0:
+		r.mustChange(random, tree.CordonProvider{Provider: poolRef(pool)})
+		r.count("cordons", 1)
+		cordoned := r.current(random)
+		time.Sleep(between(random, 0, time.Second))
+		for c := range r.current(random).Tree.Consumers(tree.UUID{}) {
+			if _, old := cordoned.Tree.FindConsumer(c.UUID()); !old && c.Allocations()[0].Provider.Name() == poolName(pool) {
+				r.t.Errorf("claim %v got new ids from the cordoned %s", c.UUID(), poolName(pool))
 			}
-			r.mustChange(random, tree.UncordonProvider{Provider: poolRef(pool)})
-		case 1: // one pool grows, whatever the others list
-			from, to := spaceIDs-random.IntN(spaceIDs)-1, spaceIDs
-			if ranges := rangesIn(view)[pool]; ranges != "" {
-				first, _ := ranges.At(0)
-				from = min(from, int(first.Lo)) //nolint:gosec // small
-			}
-			grow := tree.SetInventories{Provider: poolRef(pool), Inventories: poolInventories(from, to)}
-			if r.change(random, tree.Txn{Ops: []tree.Op{grow}}).Refused != nil {
-				r.count("careless changes refused", 1)
-			}
-		default:
-			r.rearrange(view, random)
 		}
+		r.mustChange(random, tree.UncordonProvider{Provider: poolRef(pool)})
+	case 1: // one pool grows, whatever the others list
+		from, to := spaceIDs-random.IntN(spaceIDs)-1, spaceIDs
+		if ranges := rangesIn(view)[pool]; ranges != "" {
+			first, _ := ranges.At(0)
+			from = min(from, int(first.Lo)) //nolint:gosec // small
+		}
+		grow := tree.SetInventories{Provider: poolRef(pool), Inventories: poolInventories(from, to)}
+		if r.change(random, tree.Txn{Ops: []tree.Op{grow}}).Refused != nil {
+			r.count("careless changes refused", 1)
+		}
+	default:
+		r.rearrange(view, random)
 	}
 }
 
@@ -271,28 +228,9 @@ func (r *poolRun) rearrange(view *cluster.View, random *rand.Rand) {
 	r.count("merges", max(0, numbered(before)-numbered(after)))
 }
 
-// change retries a transaction on random nodes until its outcome is known.
-func (r *poolRun) change(random *rand.Rand, txn tree.Txn) (result fsm.Result) {
-	cmd := fsm.Command{RequestID: requestID(random), Txn: txn}
-	r.retry(random, func(ctx context.Context, node *cluster.Node) (err error) {
-		result, err = node.Propose(ctx, cmd)
-		return err
-	})
-	return result
-}
-
-func (r *poolRun) mustChange(random *rand.Rand, ops ...tree.Op) {
-	if refused := r.change(random, tree.Txn{Ops: ops}).Refused; refused != nil {
-		r.t.Errorf("%+v: got the rejection %v, want none", ops, refused)
-	}
-}
-
 // current returns the current state, in which each id must be in exactly one pool.
-func (r *poolRun) current(random *rand.Rand) (view *cluster.View) {
-	r.retry(random, func(ctx context.Context, node *cluster.Node) (err error) {
-		view, err = node.Read(ctx, cluster.Linearizable, 0)
-		return err
-	})
+func (r *poolRun) current(random *rand.Rand) *cluster.View {
+	view := r.read(random)
 	all := rangesIn(view)
 	for n := range uint64(spaceIDs) {
 		listing := slices.DeleteFunc(slices.Clone(all[:]), func(r idset.Ranges) bool { return !r.Has(idset.ID{Lo: n}) })
@@ -305,30 +243,6 @@ func (r *poolRun) current(random *rand.Rand) (view *cluster.View) {
 		r.t.Errorf("Check() of the state at index %d = %v, want nil", view.Index, err)
 	}
 	return view
-}
-
-// retry calls f with random nodes until it succeeds. It ends the test's goroutine if that takes too long.
-func (r *poolRun) retry(random *rand.Rand, f func(context.Context, *cluster.Node) error) {
-	err := errDown
-	for deadline := time.Now().Add(faultDuration + waitTimeout); time.Now().Before(deadline); {
-		if node, name := r.randomNode(random); node != nil {
-			ctx, cancel := context.WithTimeout(context.Background(), r.randomTimeout(random))
-			err = f(ctx, node)
-			cancel()
-			if err == nil {
-				return
-			}
-			r.checkError(name, err)
-		}
-		time.Sleep(between(random, time.Millisecond, 300*time.Millisecond))
-	}
-	r.t.Fatalf("got %v long after the last fault, want a response", err)
-}
-
-func (r *poolRun) count(what string, n int) {
-	r.lock.Lock()
-	defer r.lock.Unlock()
-	r.counts[what] += n
 }
 
 func poolName(i int) string  { return fmt.Sprint("pool-", i) }
