@@ -194,9 +194,7 @@ func step(s *State, o *Op, w *owners, found *witness) bool {
 	case o.Kind.Reads():
 		return s.Explains(o)
 	case o.Outcome == Rejected:
-		// A rejection changes nothing, so apply it to a copy.
-		probe := *s
-		return probe.Apply(o.Kind, &o.Args) == o.Code
+		return s.explainsRejection(o)
 	case o.Outcome == OK:
 		return o.Revision == s.Revision+1 && s.ApplyIf(o.Kind, &o.Args, func(s *State) bool { return s.hasGenerations(o.Reported) })
 	case s.Revision >= w.last:

@@ -68,3 +68,23 @@ func TestMixedVersionsNeedNotStoreConditions(t *testing.T) {
 	read.Held[1].Amount++
 	wantRules(t, s.h, RuleLinearizable)
 }
+
+func TestRejectedMoveOfProvider(t *testing.T) {
+	for name, c := range map[string]struct {
+		amounts []Amount
+		want    bool
+	}{
+		"claim on it and another": {[]Amount{{FixedHost, 1}, {VariedHost, 1}}, true},
+		"claim on it alone":       {[]Amount{{FixedHost, 1}}, false},
+		"claim on two others":     {[]Amount{{FixedHost + 1, 1}, {VariedHost, 1}}, false},
+	} {
+		s := newScript(t)
+		if o := s.write(Claim, Args{Claims: []ConsumerClaim{{Amounts: c.amounts}}}); o.Outcome != OK {
+			t.Fatalf("%s: got %s, want a claim", name, o)
+		}
+		move := &Op{Kind: Move, Args: Args{Provider: FixedHost, Parent: RackB}, Outcome: Rejected, Code: codeInventoryInUse}
+		if got := s.state.explainsRejection(move); got != c.want {
+			t.Errorf("%s: explainsRejection(%s) = %t, want %t", name, move, got, c.want)
+		}
+	}
+}

@@ -37,6 +37,7 @@ const (
 	codeInUse             = "provider_in_use"
 	codeLoop              = "loop"
 	codeInventoryNotFound = "inventory_not_found"
+	codeInventoryInUse    = "inventory_in_use" // only of a Move
 	codeCapacityExceeded  = "capacity_exceeded"
 	codeConsumerNotFound  = "consumer_not_found"
 	codeConflict          = "conflict"
@@ -47,7 +48,7 @@ const (
 var expectedCodes = map[string]bool{
 	codeProviderNotFound: true, codeProviderExists: true, codeHasChildren: true, codeInUse: true, codeLoop: true,
 	codeInventoryNotFound: true, codeCapacityExceeded: true, codeConsumerNotFound: true, codeConflict: true,
-	codeLimitExceeded: true,
+	codeLimitExceeded: true, codeInventoryInUse: true,
 }
 
 // Apply executes a write. If it is rejected, Apply returns the code and leaves the state unchanged.
@@ -93,6 +94,45 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 	next.Revision++
 	*s = next
 	return ""
+}
+
+// explainsRejection reports whether the store may reject a write in this state, with the code that it got.
+//
+// The store rejects a move of a provider that would part a claim from something that it uses. The model does not know
+// which providers serve each other. It allows that rejection for any move that separates two parts of a claim.
+func (s *State) explainsRejection(o *Op) bool {
+	probe := *s // Apply changes the state if it accepts the write
+	code := probe.Apply(o.Kind, &o.Args)
+	if code == "" && o.Kind == Move && s.isSpannedByClaim(o.Args.Provider) {
+		code = codeInventoryInUse
+	}
+	return code == o.Code
+}
+
+// isSpannedByClaim reports whether a claim has allocations both inside and outside a subtree.
+func (s *State) isSpannedByClaim(top int8) bool {
+	for c := range s.Consumers {
+		inside, outside := false, false
+		for _, held := range s.Consumers[c].Held {
+			if held.Amount != 0 {
+				within := s.isWithin(held.Provider, top)
+				inside = inside || within
+				outside = outside || !within
+			}
+		}
+		if inside && outside {
+			return true
+		}
+	}
+	return false
+}
+
+// isWithin reports whether p, which may be NoParent, is top or one of its descendants.
+func (s *State) isWithin(p, top int8) bool {
+	for p != NoParent && p != top {
+		p = s.Providers[p].Parent
+	}
+	return p == top
 }
 
 // ApplyIf applies an accepted write and reports whether accept approves the resulting state; if not, s is
@@ -204,10 +244,8 @@ func (s *State) move(p, parent int8) string {
 	if !s.exists(p) || parentMissing {
 		return codeProviderNotFound
 	}
-	for ancestor := parent; ancestor != NoParent; ancestor = s.Providers[ancestor].Parent {
-		if ancestor == p {
-			return codeLoop
-		}
+	if s.isWithin(parent, p) {
+		return codeLoop
 	}
 	s.Providers[p].Parent = parent
 	return ""

@@ -201,7 +201,7 @@ func (f *witnessSearch) placeFloating() bool {
 			if o.Kind.Reads() {
 				ok = s.Explains(o)
 			} else {
-				ok = s.Apply(o.Kind, &o.Args) == o.Code
+				ok = s.explainsRejection(o)
 			}
 			if ok {
 				f.found.at[o] = r
