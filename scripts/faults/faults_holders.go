@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,16 +32,20 @@ func holderFaults() []fault {
 	return []fault{{
 		name: "holders", once: true, inject: runHolders,
 		summary: fmt.Sprintf("%d commands of \"treenode run\" share %d devices of a second cluster; they and its leaders are killed and paused", holderCount, holderDevices),
+	}, {
+		name: "after-use", once: true, inject: runAfterUse,
+		summary: "like holders, with boards that need cleaning and addresses that rest; cleaners fail and are killed too",
 	}}
 }
 
-// holder is one "treenode run". Its command locks one file per device, so the kernel detects double
-// allocation.
+// holder is one "treenode run".
 type holder struct {
-	cmd    *exec.Cmd
-	stderr bytes.Buffer
-	killed bool // killed on purpose, so any exit code is fine
-	ended  chan struct{}
+	role     string // see holderTest.count
+	exitCode int    // with which its command ends
+	cmd      *exec.Cmd
+	stderr   bytes.Buffer
+	killed   bool // killed on purpose, so any exit code is fine
+	ended    chan struct{}
 }
 
 // holderTest is a cluster whose devices are claimed by commands.
@@ -53,11 +58,30 @@ type holderTest struct {
 	begun   int
 }
 
-// runHolders runs competing "treenode run" commands while it injects faults. It uses a second cluster,
-// because the history check cannot account for their claims.
-func runHolders(ctx context.Context, r *run, record recordFunc) (err error) {
+// runHolders runs competing "treenode run" commands while it injects faults. Each command locks a file for its device,
+// so the kernel detects double allocation.
+func runHolders(ctx context.Context, r *run, record recordFunc) error {
 	record(false, "commands hold devices of another cluster")
-	h := &holderTest{r: r, dir: filepath.Join(r.dir, "holders"), random: r.rng}
+	return withHolderTest(ctx, r, "holders", func(h *holderTest) error {
+		if err := h.createDevices(ctx); err != nil {
+			return err
+		}
+		until := time.Now().Add(holderDuration)
+		if err := h.amidFaults(ctx, 2*time.Second, func() (done bool, _ error) { return time.Now().After(until), h.useDevices() }); err != nil {
+			return err
+		}
+		for ; len(h.running) > 0; h.reap() {
+			if err := pause(ctx, holderPollInterval); err != nil {
+				return err
+			}
+		}
+		return h.allFree(ctx)
+	})
+}
+
+// withHolderTest calls f with a second cluster, because the history check cannot account for the commands' claims.
+func withHolderTest(ctx context.Context, r *run, name string, f func(*holderTest) error) (err error) {
+	h := &holderTest{r: r, dir: filepath.Join(r.dir, name), random: r.rng}
 	if err := os.MkdirAll(h.dir, 0o700); err != nil {
 		return err
 	}
@@ -70,40 +94,36 @@ func runHolders(ctx context.Context, r *run, record recordFunc) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := h.startCluster(ctx); err != nil {
+	if err := errors.Join(h.fleet.Start(0), h.fleet.Start(1), h.fleet.Start(2)); err != nil {
 		return err
-	}
-	defer h.cleanup()
-	next := time.Now().Add(time.Second)
-	for until := time.Now().Add(holderDuration); time.Now().Before(until) || len(h.running) > 0; {
-		for time.Now().Before(until) && len(h.running) < holderCount {
-			if err := h.begin(); err != nil {
-				return err
-			}
-		}
-		if time.Now().Before(until) && time.Now().After(next) {
-			if err := h.injectFault(ctx); err != nil {
-				return err
-			}
-			next = time.Now().Add(r.randomDuration(500*time.Millisecond, 2*time.Second))
-		}
-		h.reap()
-		if err := pause(ctx, holderPollInterval); err != nil {
-			return err
-		}
-	}
-	return h.allFree(ctx)
-}
-
-func (h *holderTest) startCluster(ctx context.Context) error {
-	for n := range 3 {
-		if err := h.fleet.Start(n); err != nil {
-			return err
-		}
 	}
 	if err := h.fleet.WaitHealthy(ctx, stage.WaitTimeout); err != nil {
 		return err
 	}
+	defer h.cleanup()
+	return f(h)
+}
+
+// amidFaults injects faults, at most maxPause apart, until step reports that it is done. step must leave at least one
+// command running.
+func (h *holderTest) amidFaults(ctx context.Context, maxPause time.Duration, step func() (done bool, _ error)) error {
+	for next := time.Now().Add(time.Second); ; h.reap() {
+		if done, err := step(); done || err != nil {
+			return err
+		}
+		if time.Now().After(next) {
+			if err := h.injectFault(ctx); err != nil {
+				return err
+			}
+			next = time.Now().Add(h.r.randomDuration(maxPause/4, maxPause))
+		}
+		if err := pause(ctx, holderPollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func (h *holderTest) createDevices(ctx context.Context) error {
 	for i := range holderDevices {
 		name := "device-" + strconv.Itoa(i)
 		if _, err := h.fleet.Client.Populate(ctx, client.PopulateProvider{Name: name, Inventories: map[string]client.Inventory{"PGPU": {Total: 1}}}); err != nil {
@@ -116,14 +136,38 @@ func (h *holderTest) startCluster(ctx context.Context) error {
 	return nil
 }
 
-// begin starts a short-lived command.
-func (h *holderTest) begin() error {
+// useDevices starts short-lived commands until holderCount are running.
+func (h *holderTest) useDevices() error {
+	script := `exec flock --nonblock --no-fork --conflict-exit-code ` + strconv.Itoa(exitDeviceInUse) + ` "$TREENODE_PROVIDERS" sleep "$1"`
+	for len(h.running) < holderCount {
+		if err := h.begin(&holder{}, script, 2*time.Second, "--find", "PGPU=1"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// count returns the number of running commands with a role.
+func (h *holderTest) count(role string) (n int) {
+	for _, process := range h.running {
+		if process.role == role {
+			n++
+		}
+	}
+	return n
+}
+
+// begin starts a shell script in h.dir. $0 is the job's name. $1 is the seconds for which the script is to work: 0.2 and a
+// random part of spread.
+func (h *holderTest) begin(process *holder, script string, spread time.Duration, flags ...string) error {
 	h.begun++
-	process := &holder{ended: make(chan struct{})}
-	process.cmd = exec.Command(h.r.program, "run", "--anywhere", "--find", "PGPU=1", "--lease", holdersLease.String(), //nolint:gosec // the program under test
-		"--endpoint", strings.Join(h.fleet.Endpoints(), ","), "--name", "job-"+strconv.Itoa(h.begun), "--",
-		"sh", "-c", `exec flock --nonblock --no-fork --conflict-exit-code `+strconv.Itoa(exitDeviceInUse)+` "$0/$TREENODE_PROVIDERS" sleep "$1"`,
-		h.dir, fmt.Sprintf("%.1f", 0.2+2*h.random.Float64()))
+	name := "job-" + strconv.Itoa(h.begun)
+	args := slices.Concat(
+		[]string{"run", "--anywhere", "--lease", holdersLease.String(), "--endpoint", strings.Join(h.fleet.Endpoints(), ","), "--name", name}, flags,
+		[]string{"--", "sh", "-c", `cd "$2" || exit; ` + script, name, fmt.Sprintf("%.1f", 0.2+spread.Seconds()*h.random.Float64()), h.dir},
+	)
+	process.ended = make(chan struct{})
+	process.cmd = exec.Command(h.r.program, args...) //nolint:gosec // the program under test
 	process.cmd.Stderr = &process.stderr
 	if err := process.cmd.Start(); err != nil {
 		return err
@@ -171,7 +215,7 @@ func (h *holderTest) reap() {
 			switch code := process.cmd.ProcessState.ExitCode(); {
 			case code == exitDeviceInUse:
 				h.r.addFinding("device has two holders", "%s", process.stderr.String())
-			case code != 0 && !process.killed:
+			case code != process.exitCode && !process.killed:
 				h.r.addFinding("holder is stopped without a cause", "exit code %d: %s", code, process.stderr.String())
 			}
 		default:
@@ -197,7 +241,7 @@ func (h *holderTest) allFree(ctx context.Context) error {
 	return err
 }
 
-// cleanup kills the commands that are still running after an error.
+// cleanup kills the commands that are still running.
 func (h *holderTest) cleanup() {
 	for _, process := range h.running {
 		_ = process.cmd.Process.Kill() // the kernel ends its command

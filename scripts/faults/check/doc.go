@@ -25,6 +25,8 @@
 //   - A claim that waited in the queue is an ordinary write: one call makes at
 //     most one claim, within the pool's capacity and its project's limit. The
 //     order in which claimants are served is not checked.
+//   - Uses judges another kind of record, the log that jobs and cleaners keep of
+//     their work: no job gets a thing that is dirty or resting.
 //
 // # How the search stays short
 //
@@ -42,6 +44,9 @@
 //
 // A history must end with a linearizable read, because no write is assumed to
 // take effect after the highest revision in any response.
+//
+// A move of a provider that separates two parts of a claim may be accepted or
+// rejected. cluster/simulation checks that no claim is parted from its pool.
 //
 // Wall-clock times, names, the traits of providers, and aggregates are not modelled.
 package check
