@@ -77,6 +77,10 @@ func TestMovedClaimKeepsItsIDsOrIsRefused(t *testing.T) {
 		"a split in several operations": {
 			[]Op{setInventories("high", numberedInv("10.0.0.128/25")), claimOp(1, on("high", 2)), RemoveProvider{Provider: ByName("net")}}, 1, "in place of 10.0.0.128",
 		},
+		"the split of another class": {
+			[]Op{PutInventories{Provider: ByName("net"), Inventories: invs(otherClass)}, setInventories("high", numberedInv("10.0.1.0/24")), claimOp(1, on("high", 2))},
+			1, "whose provider's ranges change",
+		},
 		"another subnet":      {[]Op{setInventories("high", numberedInv("10.0.1.0/24")), claimOp(1, on("high", 1))}, 1, "[10.0.1.2]"},
 		"a free port":         {[]Op{claimOp(4, on("host2", 1))}, 4, "[5950]"},
 		"a port that is held": {[]Op{claimOp(2, on("host2", 1))}, 2, "[5901]"},
@@ -106,8 +110,13 @@ type subnets struct {
 const subnetPools = 4
 
 // recut gives a stretch of addresses to a pool, or to none. That splits, merges, grows and shrinks pools. Claims get
-// amounts of the pools that have their addresses. If none has, they get one of any pool.
-func (n *subnets) recut() (op Reshape, poolOf [40]string, losesID bool) {
+// amounts of the pools that have their addresses. If none has, they get one of any pool. That must be refused, as must
+// an address that leaves a cordon.
+func (n *subnets) recut() (op Reshape, poolOf [40]string, refused bool) {
+	isCordoned := func(pool string) bool {
+		p, exists := n.s.Find(ByName(pool))
+		return exists && p.Cordon() != nil
+	}
 	poolOf = n.poolOf
 	first, to := n.IntN(len(poolOf)), poolName(n.IntN(subnetPools))
 	last := first + n.IntN(len(poolOf)-first)
@@ -117,6 +126,7 @@ func (n *subnets) recut() (op Reshape, poolOf [40]string, losesID bool) {
 	entries, poolOfID := map[string][]string{}, map[string]string{}
 	for i := range poolOf {
 		if first <= i && i <= last {
+			refused = refused || (to != "" && isCordoned(poolOf[i]) && !isCordoned(to))
 			poolOf[i] = to
 		}
 		id := fmt.Sprint("10.0.0.", i)
@@ -135,7 +145,7 @@ func (n *subnets) recut() (op Reshape, poolOf [40]string, losesID bool) {
 		for _, id := range n.held[consumer] {
 			pool := poolOfID[id]
 			if pool == "" {
-				pool, losesID = someone, true
+				pool, refused = someone, true
 			}
 			amounts[pool]++
 		}
@@ -144,7 +154,7 @@ func (n *subnets) recut() (op Reshape, poolOf [40]string, losesID bool) {
 		}
 		op.Consumers = append(op.Consumers, claim)
 	}
-	return op, poolOf, losesID
+	return op, poolOf, refused
 }
 
 // step makes one random change, and returns its name if it was accepted.
@@ -172,14 +182,14 @@ func (n *subnets) step(t *testing.T) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.s = restored.WithRotationsMoved()
+		n.s = restored
 		return "restore"
 	case 2, 3, 4:
-		op, poolOf, losesID := n.recut()
-		if err := apply(op); (err != nil) != losesID {
-			t.Fatalf("pools %q, claims %v: got %v, want refused = %v", poolOf, n.held, err, losesID)
+		op, poolOf, refused := n.recut()
+		if err := apply(op); (err != nil) != refused {
+			t.Fatalf("pools %q, claims %v: got %v, want refused = %v", poolOf, n.held, err, refused)
 		}
-		if losesID {
+		if refused {
 			return "refused recut"
 		}
 		n.poolOf = poolOf
