@@ -26,7 +26,7 @@ func Check(cost, freeElsewhere int) error {
 		return nil
 	}
 	return errs.New(errs.TooLarge, nil, "this change needs about %d MiB of memory before it frees any, but a node has only %d MiB free; "+
-		"do it in parts: a provider's children before the provider, and a user's claims before the user "+
+		"do it in parts: a provider's children before the provider, a user's claims before the user, and a smaller range of ids "+
 		"(see docs/operating/troubleshooting.md, \"Memory is full\")", cost>>20+1, free>>20)
 }
 

@@ -11,12 +11,15 @@ const (
 	allocationBytes = 128
 	// entryBytes is for each entry that a record has in an index with unordered keys, such as UUIDs.
 	entryBytes = 40
+	// movedIDBytes is for each held id that leaves its pool, whose claim is rewritten twice.
+	movedIDBytes = 1 << 10
 )
 
 // entriesPerNode is the number of remaining entries of an index that the removal of one entry can copy.
 const entriesPerNode = 32
 
-// Cost estimates how many bytes a node needs to remove the records that txn removes from s without naming them.
+// Cost estimates how many bytes a node needs to remove the records that txn removes from s without naming them,
+// and to rewrite the claims whose ids follow their range.
 func Cost(s *tree.State, txn tree.Txn) int {
 	var providers, consumers tally
 	for _, op := range txn.Ops {
@@ -38,7 +41,7 @@ func Cost(s *tree.State, txn tree.Txn) int {
 	}
 	usages := min(consumers.records, s.NumProviders()) * providerBytes // a release also changes its providers
 	consumerEntries := s.NumClaims() + s.NumHolds() + s.NumHolders() + s.NumDetails() + 2*s.NumNames() + s.NumHeldIDs()
-	return providers.cost(s.NumProviders(), s.NumMemberships()/2) + consumers.cost(s.NumConsumers(), consumerEntries) + usages
+	return providers.cost(s.NumProviders(), s.NumMemberships()/2) + consumers.cost(s.NumConsumers(), consumerEntries) + usages + movedIDBytes*leavingIDs(s, txn)
 }
 
 // A tally sums up the removed records of one kind. Each record has one entry in the index of its kind; entries counts

@@ -10,6 +10,8 @@
 //
 // Moves cost nothing, although one to another tree copies each descendant, and one into a removed subtree adds to it.
 //
+// Held ids cost nothing if their pool is removed with its ancestor, or omitted by a populate.
+//
 // If overlapping removals in one change add up to more records than exist, the later operations cost nothing.
 //
 // If the removed providers were created in turn with many others, they can need half as much again as their cost.
