@@ -121,36 +121,24 @@ func TestHoldFollowsItsIDOnlyIfItHasLeftItsPool(t *testing.T) {
 	}
 }
 
-func TestMoveClaimsSplitsAPoolUnderAHold(t *testing.T) {
+// The split leaves the claim with the old pool both before and after the new one.
+func TestHoldSurvivesASplitOfOneOfItsClasses(t *testing.T) {
 	const class = "IPV4_ADDRESS"
 	pool := func(ids string) map[string]wire.Inventory { return map[string]wire.Inventory{class: {IDs: ids}} }
-	for _, test := range []struct {
-		name, rest, id string // the claim has 100 of 100-109, and moves to id of 100-104
-		want           client.Code
-	}{
-		{"its id moves", "105-109", "100", ""},
-		{"it gets another id", "105-109", "101", client.CodeInventoryInUse},
-		{"its id stays", "100-108", "100", client.CodeInventoryInUse},
-	} {
-		holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
-			must(c.Populate(t.Context(), wire.PopulateProvider{Name: "old", Inventories: pool("100-109")}))(t)
-			find := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{class: 1}}}}}
-			h := holdUntilCleanup(t, c, find, client.HoldOptions{})
-			split := func(tree *client.Tree) error {
-				must(tree.NewChild("new", "old"))(t)
-				return errors.Join(tree.PutInventory("new", pool("100-104")), tree.PutInventory("old", pool(test.rest)))
-			}
-			_, err := c.EditTree(t.Context(), "old", split, client.MoveClaims(func(_ *client.Tree, consumers []client.Consumer) error {
-				a := &consumers[0].Allocations[0]
-				a.Provider, a.IDs = "new", map[string][]string{class: {test.id}}
-				return nil
-			}))
-			time.Sleep(15 * time.Second)
-			if client.CodeOf(err) != test.want || isLost(h) {
-				t.Errorf("%s: got the error %v and the hold's error %v, want the code %q and the hold", test.name, err, h.Err(), test.want)
-			}
-		})
-	}
+	holding(t, func(t *testing.T, _ *renewing, c *client.Client) {
+		both := map[string]wire.Inventory{class: {IDs: "100-109"}, "NET_BW_EGR_KILOBIT_PER_SEC": {Total: 10}}
+		must(c.Populate(t.Context(), wire.PopulateProvider{Name: "old", Inventories: both}))(t)
+		find := wire.FindClaim{Question: wire.Question{Groups: []wire.Group{{Resources: map[string]int64{class: 2, "NET_BW_EGR_KILOBIT_PER_SEC": 1}}}}}
+		h := holdUntilCleanup(t, c, find, client.HoldOptions{})
+		must(c.EditTree(t.Context(), "old", func(tree *client.Tree) error {
+			must(tree.NewChild("new", "old"))(t)
+			return errors.Join(tree.PutInventory("new", pool("101-109")), tree.PutInventory("old", pool("100")))
+		}, client.IgnoreClaims()))(t)
+		time.Sleep(2 * time.Minute) // several leases
+		if got := h.Chosen(); isLost(h) || len(got.Allocations) != 3 || !slices.Equal(got.IDs(class), []string{"100", "101"}) {
+			t.Errorf("got %+v and the error %v, want a hold of 100 and 101 in two pools", got.Allocations, h.Err())
+		}
+	})
 }
 
 // A claim without a lease has no holder, which is what a cordoned pool asks a user for.
