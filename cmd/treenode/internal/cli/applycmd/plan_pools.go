@@ -1,6 +1,8 @@
 package applycmd
 
 import (
+	"slices"
+
 	"github.com/treenode/treenode/cmd/treenode/internal/cli/cmdutil"
 	"github.com/treenode/treenode/internal/idset"
 	"github.com/treenode/treenode/transport/wire"
@@ -15,9 +17,51 @@ func (p *planner) groupPools() {
 			pools = appendPools(pools, c.ProviderHas.Provider, c.ProviderHas.Inventories)
 		}
 	}
-	for _, o := range idset.Overlaps(append(pools, p.newPools()...)) {
+	written := p.newPools()
+	for _, o := range idset.Overlaps(slices.Concat(pools, written)) {
 		join(p.node(o.A.Provider), p.node(o.B.Provider))
 	}
+	gains := p.numbersWithout(written, pools)
+	for _, loss := range p.numbersWithout(pools, written) {
+		from := p.node(loss.Provider)
+		for _, gain := range gains {
+			if to := p.node(gain.Provider); gain.Class == loss.Class && from.isNear(to) && loss.Ranges.Without(gain.Ranges) != loss.Ranges {
+				join(from, to)
+			}
+		}
+	}
+}
+
+// numbersWithout returns the numbers without a space that each of pools lists, and its inventory among others does not. Many
+// pools may list such a number, so only a loss and a gain show that it moves. It omits machines, which are never cut.
+func (p *planner) numbersWithout(pools, others []idset.Pool) (rest []idset.Pool) {
+	type inventory struct{ provider, class string }
+	rangesOf := map[inventory]idset.Ranges{}
+	for _, o := range others {
+		rangesOf[inventory{o.Provider, o.Class}] = o.Ranges
+	}
+	for _, pool := range pools {
+		if pool.Ranges.Space(pool.Space) != "" || p.node(pool.Provider).inMachine {
+			continue
+		}
+		pool.Ranges = pool.Ranges.Without(rangesOf[inventory{pool.Provider, pool.Class}])
+		if pool.Ranges != "" {
+			rest = append(rest, pool)
+		}
+	}
+	return rest
+}
+
+// isNear reports whether two providers are siblings, or one is above the other.
+func (n *planNode) isNear(other *planNode) bool {
+	return n.parent == other.parent || n.isWithin(other) || other.isWithin(n)
+}
+
+func (n *planNode) isWithin(top *planNode) bool {
+	for n != nil && n != top {
+		n = n.parent
+	}
+	return n != nil
 }
 
 // checkNewPools returns an error if two of the ranges that the change writes overlap. The cluster would refuse them too,

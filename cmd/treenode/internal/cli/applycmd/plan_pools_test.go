@@ -1,10 +1,12 @@
 package applycmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
 )
 
@@ -37,6 +39,35 @@ func TestRangesMoveBetweenPoolsOfSeveralSteps(t *testing.T) {
 	}
 	if after := currentFarm(t, store.URL); after != before {
 		t.Errorf("the refused file has changed the farm to\n%s", after)
+	}
+}
+
+func TestHeldNumbersMoveBetweenPoolsOfSeveralSteps(t *testing.T) {
+	limitSteps(t, size{10, anyBytes})
+	// pools returns 30 pools of a lab. The first and the last have the given numbers, and all others the same ones.
+	pools := func(first, last string, reserved int) string {
+		file := "providers:\n- name: lab\n  children:\n"
+		for i := range 30 {
+			ids := cmp.Or(map[int]string{0: first, 29: last}[i], "100-199")
+			file += fmt.Sprintf("  - {name: p%d, inventories: {CUSTOM_VLAN: {ids: %s, reserved: %d}}}\n", i, ids, reserved)
+		}
+		return file
+	}
+	store := clienttest.New(t)
+	mustApply(t, store.URL, pools("100-199", "200-299", 0))
+	c, err := client.New([]string{store.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const consumer = "c0000000-0000-4000-8000-000000000001"
+	vlan := client.Allocation{Provider: "p0", Resources: map[string]int64{"CUSTOM_VLAN": 1}, IDs: map[string][]string{"CUSTOM_VLAN": {"160"}}}
+	if _, err := c.Claim(t.Context(), client.ConsumerClaim{UUID: consumer, Allocations: []client.Allocation{vlan}}); err != nil {
+		t.Fatal(err)
+	}
+	mustApply(t, store.URL, pools("100-149", "150-299", 1))
+	if heir, err := c.Provider(t.Context(), "p29"); err != nil || heir.Inventories["CUSTOM_VLAN"].Used != 1 {
+		t.Errorf("got the last pool %+v, %v; want it to have the claim", heir.Inventories, err)
 	}
 }
 
