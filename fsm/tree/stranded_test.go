@@ -14,7 +14,8 @@ func TestMovesThatStrandAClaimAreRefused(t *testing.T) {
 	s := mustApply(t, twoRacks(t), setInventories("rack0", inv(watts, 9)), setInventories("rack1", inv(watts, 9)), withIDs("net", "10.0.0.0/24"),
 		create(540, "numa", "host0"), create(541, "gpu", "host0"), setInventories("gpu", inv("PGPU", 1)),
 		create(550, "labs", ""), create(551, "lab0", "labs"), create(552, "lab1", "labs"), create(553, "bench", "lab0"), create(554, "vlans", "lab0"),
-		setInventories("bench", inv(bench, 1)), withIDs("vlans", "100-199"))
+		setInventories("bench", inv(bench, 1)), withIDs("vlans", "100-199"),
+		create(555, "pc0", "lab0"), create(556, "pc1", "lab0"), setInventories("pc0", inv("VCPU", 1)), setInventories("pc1", inv("VCPU", 1)))
 	cpu, power := alloc("host0", "VCPU", 1), alloc("rack0", watts, 1)
 	test := claimOp(1, alloc("bench", bench, 1), on("vlans", 1))
 	for name, c := range map[string]struct {
@@ -31,6 +32,8 @@ func TestMovesThatStrandAClaimAreRefused(t *testing.T) {
 		"a GPU stays in its machine":       {claimOp(1, cpu, alloc("gpu", "PGPU", 1)), []Op{moveBelow("gpu", "numa")}, false},
 		"a GPU leaves its machine":         {claimOp(1, cpu, alloc("gpu", "PGPU", 1)), []Op{moveBelow("gpu", "host1")}, true},
 		"two machines part":                {claimOp(1, cpu, alloc("host1", "VCPU", 1)), []Op{moveBelow("host0", "")}, false},
+		"two unmarked computers part":      {claimOp(1, alloc("pc0", "VCPU", 1), alloc("pc1", "VCPU", 1)), []Op{moveBelow("pc0", "lab1")}, false},
+		"one leaves its lab's VLANs":       {claimOp(1, alloc("pc0", "VCPU", 1), on("vlans", 1)), []Op{moveBelow("pc0", "lab1")}, true},
 		"it was out of reach before":       {claimOp(1, alloc("host1", "VCPU", 1), power), []Op{moveBelow("host1", "")}, false},
 		"a bench leaves its lab's VLANs":   {test, []Op{moveBelow("bench", "lab1")}, true},
 		"the VLANs leave the bench":        {test, []Op{moveBelow("vlans", "lab1")}, true},
