@@ -156,6 +156,9 @@ func goldenOps() []tree.Op {
 		tree.EndJob{Job: withFields, Consumer: uuid(20), Machine: "gpu-1", State: tree.JobDone, Ran: 3_600_000_000},
 		tree.DismissJobs{Jobs: []tree.JobID{1, 2}, Unrecorded: []tree.StartJob{{Job: job, Consumer: uuid(20), Machine: "gpu-1"}}},
 		tree.InterruptJobs{By: "ann", Jobs: []tree.JobID{1, 2}, Claims: []tree.CanceledClaim{{Consumer: uuid(20)}}},
+		tree.OpenPools{},
+		tree.ReleaseClean{Consumers: []tree.UUID{uuid(20), uuid(21)}},
+		tree.ClosePools{},
 	}
 }
 
@@ -243,6 +246,12 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v", name, back, err)
 		}
 	}
+	withAfterUse := Command{RequestID: requestID(start, 95), Txn: goldenTxnWithAfterUse(t)}
+	for name, b := range map[string][]byte{"command_after_use": encoded(t, withAfterUse.RequestID, withAfterUse.Txn), "command_after_use_packed": packed(t, withAfterUse)} {
+		if back, err := DecodeCommand(checked(t, name, b)); err != nil || !reflect.DeepEqual(back, withAfterUse) {
+			t.Errorf("%s is read as %+v, %v", name, back, err)
+		}
+	}
 	checked(t, "entry_batch", EncodeBatch(start, commands))
 	checked(t, "entry_empty", EncodeBatch(start, nil))
 	mark := checked(t, "entry_mark", EncodeMark(start))
@@ -301,7 +310,7 @@ func TestGolden(t *testing.T) {
 		}
 	}
 
-	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewWithTombstones(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_conditions": smallViewWithConditions(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithHeartbeats(t)} {
+	for suffix, small := range map[string]*View{"": smallView(t), "_rules": smallViewWithTombstones(t), "_names": smallViewWithNames(t), "_cordons": smallViewWithCordons(t), "_people": smallViewWithPeople(t), "_users": smallViewWithUsers(t), "_jobs": smallViewWithJobs(t), "_gaps": smallViewWithGaps(t), "_resumes": smallViewWithResumes(t), "_holders": smallViewWithHolders(t), "_records": smallViewWithRecords(t), "_fields": smallViewWithFields(t), "_ids": smallViewWithIDs(t), "_spaces": smallViewWithSpaces(t), "_conditions": smallViewWithConditions(t), "_restored": smallViewAfterRestore(t), "_limits": smallViewWithLimits(t), "_pulses": smallViewWithHeartbeats(t)} {
 		want := checked(t, "snapshot"+suffix, snapshot(t, small))
 		v, err := ReadSnapshot(bytes.NewReader(want), tree.RunInline)
 		if err != nil {

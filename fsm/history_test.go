@@ -111,6 +111,9 @@ func (h *history) canHappen(kind opKind) bool {
 	if kind == kindOf(tree.HandOver{}) {
 		return h.level >= LevelJobs
 	}
+	if kind > levels[LevelSpaces].op {
+		return h.level >= LevelConditions
+	}
 	if kind > levels[LevelRecords].op {
 		return h.level >= LevelFields
 	}
@@ -368,6 +371,10 @@ func (h *history) op() tree.Op {
 		return tree.Claim{Consumers: some(h, 2, h.claim)} // an empty list is rejected
 	case 13:
 		return tree.Release{Consumers: some(h, 2, h.consumer)}
+	case 58, 60:
+		return opCodecs[kind].zero // it has no fields
+	case 59:
+		return tree.ReleaseClean{Consumers: some(h, 2, h.consumer)}
 	case 14:
 		return tree.Reshape{
 			Inventories: some(h, 2, func() tree.ReshapeInventories {

@@ -185,18 +185,21 @@ func TestUnknownKindsOfOp(t *testing.T) {
 func preconditions() map[string]tree.Precondition {
 	provider, parent := tree.Ref{UUID: uuid(1), Name: "provider"}, tree.Ref{UUID: uuid(2), Name: "parent"}
 	return map[string]tree.Precondition{
-		"provider_generation": {Kind: tree.ProviderGeneration, Provider: provider, Value: 300},
-		"provider_absent":     {Kind: tree.ProviderAbsent, Provider: provider},
-		"consumer_generation": {Kind: tree.ConsumerGeneration, Consumer: uuid(3), Value: 301},
-		"consumer_absent":     {Kind: tree.ConsumerAbsent, Consumer: uuid(3)},
-		"state_revision":      {Kind: tree.StateRevision, Value: 302},
-		"provider_parent":     {Kind: tree.ProviderParent, Provider: provider, Parent: parent},
-		"consumer_held":       {Kind: tree.ConsumerHeld, Consumer: uuid(3), Project: "ml"},
-		"consumer_holder":     {Kind: tree.ConsumerHolder, Consumer: uuid(3), Value: 303},
-		"beyond_limits":       {Kind: tree.BeyondLimits},
-		"own_claims":          {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
-		"own_holds":           {Kind: tree.OwnHolds, Project: "ml", User: "eva"},
-		"own_host":            {Kind: tree.OwnHost, Provider: tree.ByName("host")},
+		"provider_generation":                 {Kind: tree.ProviderGeneration, Provider: provider, Value: 300},
+		"provider_absent":                     {Kind: tree.ProviderAbsent, Provider: provider},
+		"consumer_generation":                 {Kind: tree.ConsumerGeneration, Consumer: uuid(3), Value: 301},
+		"consumer_absent":                     {Kind: tree.ConsumerAbsent, Consumer: uuid(3)},
+		"consumer_generation_unless_cordoned": {Kind: tree.ConsumerGeneration, Consumer: uuid(3), Value: 301, UnlessCordoned: true},
+		"consumer_absent_unless_cordoned":     {Kind: tree.ConsumerAbsent, Consumer: uuid(3), UnlessCordoned: true},
+
+		"state_revision":  {Kind: tree.StateRevision, Value: 302},
+		"provider_parent": {Kind: tree.ProviderParent, Provider: provider, Parent: parent},
+		"consumer_held":   {Kind: tree.ConsumerHeld, Consumer: uuid(3), Project: "ml"},
+		"consumer_holder": {Kind: tree.ConsumerHolder, Consumer: uuid(3), Value: 303},
+		"beyond_limits":   {Kind: tree.BeyondLimits},
+		"own_claims":      {Kind: tree.OwnClaims, Project: "ml", User: "eva"},
+		"own_holds":       {Kind: tree.OwnHolds, Project: "ml", User: "eva"},
+		"own_host":        {Kind: tree.OwnHost, Provider: tree.ByName("host")},
 		"provider_has": {Kind: tree.ProviderHas, Provider: provider, Has: &tree.Expectation{
 			Name:        "host",
 			Inventories: &[]tree.InventoryOf{{Class: "VCPU", Total: 64, Reserved: 2, MinUnit: 1, MaxUnit: 32, StepSize: 4, Ratio: tree.One}},
@@ -215,13 +218,15 @@ func TestPreconditionsRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := strings.Count(string(source), " PreconditionKind = "); n != len(preconditions()) {
-		t.Errorf("package tree has %d kinds of precondition, the test %d", n, len(preconditions()))
-	}
-	seen := map[tree.PreconditionKind]bool{}
+	seen, kinds := map[tree.PreconditionKind]bool{}, map[tree.PreconditionKind]bool{} // by their bytes, and without the flag
 	for name, p := range preconditions() {
-		t.Run(name, func(t *testing.T) { roundTrip(t, p, (*codec).precondition) })
-		seen[p.Kind] = true
+		t.Run(name, func(t *testing.T) {
+			seen[tree.PreconditionKind(roundTrip(t, p, (*codec).precondition)[0])] = true
+		})
+		kinds[p.Kind] = true
+	}
+	if n := strings.Count(string(source), " PreconditionKind = "); n != len(kinds) {
+		t.Errorf("package tree has %d kinds of precondition, the test %d", n, len(kinds))
 	}
 	for kind := range 256 {
 		k := tree.PreconditionKind(kind) //nolint:gosec // below 256

@@ -114,6 +114,9 @@ func TestDigestSeesEverything(t *testing.T) {
 		{"upsert inventories", "add inventories"}:                    true,
 		{"mark a claim as unused", "set when a claim was last seen"}: true, // neither has an effect by itself
 		{"give an idle notice", "mark a claim as unused"}:            true, // a notice or a stop has no effect without an idle limit
+		{"release clean", "release"}:                                 true, // no inventory of the seeded state needs cleaning
+		{"open the pools", "stop an idle claim"}:                     true, // the digest does not cover whether the pools are closed
+		{"close the pools", "open the pools"}:                        true,
 		{"stop an idle claim", "give an idle notice"}:                true,
 	}
 	for _, d := range opSamples() {

@@ -1,9 +1,12 @@
 package clienttest_test
 
 import (
+	"errors"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
@@ -59,4 +62,36 @@ func TestWaitThatCannotBeMetIsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestClaimWaitsForClosedPools(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(_ client.Result, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		store := clienttest.InMemory()
+		c := connect(t, []string{store.URL}, client.WithHTTPClient(&http.Client{Transport: store}))
+		must(c.Populate(t.Context(), client.PopulateProvider{Name: "pool", Inventories: map[string]client.Inventory{"IPV4_ADDRESS": {IDs: "10.0.0.0/24"}}}))
+		must(c.Txn(t.Context(), client.Txn{Ops: []client.Op{{ClosePools: &client.ClosePools{}}}}))
+		address := client.FindClaim{Question: client.Question{Groups: []client.Group{{Resources: map[string]int64{"IPV4_ADDRESS": 1}}}}}
+		for _, wait := range []time.Duration{0, time.Second} {
+			if _, err := c.ClaimInTurn(t.Context(), address, wait, nil); !errors.Is(err, client.ErrPoolsClosed) {
+				t.Errorf("after a wait of %v: got %v, want %v", wait, err, client.ErrPoolsClosed)
+			}
+		}
+		if _, err := c.ClaimFound(client.WithDryRun(t.Context()), address); !errors.Is(err, client.ErrPoolsClosed) {
+			t.Errorf("in a dry run: got %v, want %v", err, client.ErrPoolsClosed)
+		}
+		var reasons []string
+		must(c.ClaimInTurn(t.Context(), address, time.Minute, func(w client.Waiting) {
+			reasons = append(reasons, w.Reason)
+			must(c.OpenPools(t.Context()))
+		}))
+		if want := []string{client.BecausePoolsClosed}; !slices.Equal(reasons, want) {
+			t.Errorf("got the reasons %q, want %q", reasons, want)
+		}
+	})
 }

@@ -45,8 +45,8 @@ func (d *Directory) Last() (*fsm.View, error) {
 
 // Recover turns the directory of a member whose cluster has permanently lost its
 // majority into a new single-node cluster. The cluster starts with the state from
-// Last, with raised numbers and a new ID as for Restore. Changes that only the lost
-// members had are lost, even if they were acknowledged.
+// Last, with raised numbers, closed pools and a new ID as for Restore. Changes that
+// only the lost members had are lost, even if they were acknowledged.
 //
 // The new files are encrypted with the keys that the Directory was opened with. The
 // old files are preserved (Founded.Replaced). Afterwards, d still shows the old

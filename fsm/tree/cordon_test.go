@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 )
@@ -91,5 +92,73 @@ func TestAgentCordonPrecedence(t *testing.T) {
 		if got := mustFind(t, s, "numa0").Cordon(); got == nil || got.Reason != c.want || (got.By == "ann") != (c.want != c.first) {
 			t.Errorf("%q after %q leads to %v", c.then, c.first, got)
 		}
+	}
+}
+
+func TestServiceLeavesAPersonsCordon(t *testing.T) {
+	robot, other, root := addUser("robot", serviceRole, 1), addUser("other", serviceRole, 2), addUser("root", adminRole, 3)
+	both := addUser("both", serviceRole, 4)
+	both.Roles = append(both.Roles, adminRole)
+	start := mustApply(t, sample(t).WithRules(RulesNewest), root, robot, other, both)
+	as := func(user AddUser, op Op) Txn { return Txn{Caller: callerOf(user, writeCordons), Ops: []Op{op}} }
+	cordon := func(user AddUser, reason string) Txn {
+		return as(user, CordonProvider{Provider: ByName("host"), Reason: reason, By: user.Name})
+	}
+	lift := func(user AddUser) Txn { return as(user, UncordonProvider{ByName("host")}) }
+	for name, c := range map[string]struct {
+		steps []Txn
+		want  string
+		rules Rules
+	}{
+		"not replaced":           {steps: []Txn{cordon(root, "fan"), cordon(robot, "wipe")}, want: "root: fan"},
+		"not lifted":             {steps: []Txn{cordon(root, "fan"), lift(robot)}, want: "root: fan"},
+		"of an anonymous person": {steps: []Txn{cordon(AddUser{}, "fan"), lift(robot)}, want: ": fan"},
+		"its own":                {steps: []Txn{cordon(robot, "wipe"), lift(robot)}},
+		"another service's":      {steps: []Txn{cordon(other, "wipe"), lift(robot)}},
+		"an agent's":             {steps: []Txn{cordon(root, AgentReason+"missing"), lift(robot)}},
+		"taken over":             {steps: []Txn{cordon(robot, "wipe"), cordon(root, "fan"), lift(robot)}, want: "root: fan"},
+		"with the same reason":   {steps: []Txn{cordon(robot, "wipe"), cordon(root, "wipe"), lift(robot)}, want: "root: wipe"},
+		"without a reason":       {steps: []Txn{cordon(robot, "wipe"), cordon(root, ""), lift(robot)}, want: "root: wipe"},
+		"not by an agent":        {steps: []Txn{cordon(robot, "wipe"), cordon(root, AgentReason+"missing")}, want: "robot: wipe"},
+		"lifted by a person":     {steps: []Txn{cordon(robot, "wipe"), lift(root)}},
+		"by an admin service":    {steps: []Txn{cordon(root, "fan"), lift(both)}},
+		"by a user of a file":    {steps: []Txn{cordon(root, "fan"), lift(AddUser{Name: "robot"})}},
+		"under older rules":      {steps: []Txn{cordon(root, "fan"), lift(robot)}, rules: RulesSpaces},
+	} {
+		s := start.WithRules(cmp.Or(c.rules, RulesNewest))
+		for _, txn := range c.steps {
+			var code Code
+			s, code = applyChecked(t, s, txn)
+			equal(t, name+": code", code, 0)
+		}
+		got := ""
+		if left := mustFind(t, s, "host").Cordon(); left != nil {
+			got = left.By + ": " + left.Reason
+		}
+		equal(t, name, got, c.want)
+	}
+}
+
+func TestSearchLosesToACordon(t *testing.T) {
+	s := mustApply(t, sample(t).WithRules(RulesNewest), CordonProvider{Provider: ByName("numa0")},
+		CordonProvider{Provider: ByName("numa1"), Reason: AgentReason + "missing"})
+	guard := Precondition{Kind: ConsumerAbsent, Consumer: testUUID(absent), UnlessCordoned: true}
+	disk := alloc("storage", "DISK_GB", 20)
+	for name, c := range map[string]struct {
+		claim Claim
+		want  Code
+	}{
+		"on the provider":   {claimOp(absent, disk, alloc("numa0", "VCPU", 1)), CodeConflict},
+		"below it":          {claimOp(absent, alloc("nic", "SRIOV_NET_VF", 1)), CodeConflict},
+		"a later consumer":  {Claim{[]ConsumerClaim{consumerClaim(absent, disk), consumerClaim(999, alloc("numa0", "VCPU", 1))}}, CodeConflict},
+		"more of it":        {claimOp(guest, alloc("numa0", "VCPU", 3)), CodeConflict},
+		"above it":          {claimOp(absent, alloc("host", "MEMORY_MB", 1)), 0},
+		"an agent's cordon": {claimOp(absent, alloc("numa1", "VCPU", 1)), 0},
+		"what it keeps":     {claimOp(guest, alloc("numa0", "VCPU", 2), disk), 0},
+	} {
+		_, got := applyChecked(t, s, Txn{Preconditions: []Precondition{guard}, Ops: []Op{c.claim}})
+		equal(t, name, got, c.want)
+		equal(t, name+": GainsBelowCordon", s.GainsBelowCordon(c.claim), c.want != 0)
+		mustApply(t, s, c.claim)
 	}
 }

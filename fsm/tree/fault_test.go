@@ -60,6 +60,8 @@ var faultCases = []struct {
 		CordonProvider{Provider: ByName("host"), Reason: "fan", By: "ann"}, CordonProvider{Provider: ByName("numa1")},
 		CordonProvider{Provider: ByName("host"), Reason: "power"}, RemoveProvider{Provider: ByName("numa1")},
 	}},
+	{"close and open the pools", []Op{ClosePools{}, OpenPools{}}},
+	{"release clean", []Op{ReleaseClean{[]UUID{testUUID(guest)}}}},
 	{"uncordon", []Op{CordonProvider{Provider: ByName("host")}, UncordonProvider{ByName("host")}}},
 	{"hold", []Op{claimOp(absent, alloc("numa1", "VCPU", 1)), lease(absent, 30), holdFor(absent, 60), claimOp(absent, alloc("numa1", "VCPU", 2)), lease(absent, 0)}},
 	{"end holds", []Op{ // the first of the sample has revision 1

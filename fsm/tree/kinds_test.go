@@ -74,6 +74,9 @@ var kindsOf = map[string][]Op{
 	"ChangeResources":     {ChangeResources{Mode: Set}, ChangeResources{Mode: Add}, ChangeResources{Mode: Remove}},
 	"Claim":               {Claim{}},
 	"Release":             {Release{}},
+	"ReleaseClean":        {ReleaseClean{}},
+	"OpenPools":           {OpenPools{}},
+	"ClosePools":          {ClosePools{}},
 	"Reshape":             {Reshape{}},
 	"CreateResourceClass": {CreateResourceClass{}},
 	"RenameResourceClass": {RenameResourceClass{}},
@@ -129,6 +132,7 @@ func TestKinds(t *testing.T) {
 		"add_user", "found_users", "update_user", "set_user_token", "remove_user", "resume", "set_unclaimed", "hold_terms",
 		"add_user_token", "set_operator", "adopt", "last_seen", "hand_over", "submit_job", "start_job", "end_job", "cancel_jobs",
 		"set_outer", "mark_unused", "give_idle_notice", "withdraw_idle_notice", "stop_idle", "dismiss_jobs", "interrupt_jobs",
+		"release_clean", "open_pools", "close_pools",
 	}
 	got := everyKind(t)
 	slices.Sort(got)
@@ -145,7 +149,7 @@ func TestOpMetadata(t *testing.T) {
 			for target := range Targets(op) {
 				named = append(named, string(target.Noun)+":"+target.Name())
 			}
-			if len(named) == 0 {
+			if len(named) == 0 && !strings.HasSuffix(op.Kind(), "_pools") { // these concern the whole state
 				t.Errorf("%T has no targets, want at least one", op)
 			}
 			if !strings.HasPrefix(Summary(op), op.Kind()+" ") {

@@ -20,6 +20,7 @@ func TestRejections(t *testing.T) {
 		CodeUserNotFound: true, CodeUserExists: true, CodeLastAdministrator: true, // user_test.go
 		CodeTokenRevoked: true, CodeAccountChanged: true, // people_test.go
 		CodeCanceled: true, CodeTooManyJobs: true, // job_test.go
+		CodePoolsClosed: true, // idclosed_test.go
 		// Package fsm returns these.
 		CodeRequestIDReused: true, CodeRequestIDExpired: true, CodeRequestIDInFuture: true, CodeGivenUp: true,
 	}

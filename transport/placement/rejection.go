@@ -27,7 +27,8 @@ func rejectionError(e *tree.Error) *apiError {
 		return conflict("update conflict: %s", e.Message).withCode(codeInventoryInUse)
 	case tree.CodeClassExists, tree.CodeClassInUse, tree.CodeTraitInUse, tree.CodeInventoryExists,
 		tree.CodeCapacityExceeded, tree.CodeAmountInvalid, tree.CodeManagedByNova, tree.CodeClaimWithoutEnd, tree.CodeLimitExceeded,
-		tree.CodeForbidden, tree.CodeUserNotFound, tree.CodeUserExists, tree.CodeLastAdministrator, tree.CodeCanceled, tree.CodeTooManyJobs:
+		tree.CodeForbidden, tree.CodeUserNotFound, tree.CodeUserExists, tree.CodeLastAdministrator, tree.CodeCanceled, tree.CodeTooManyJobs,
+		tree.CodePoolsClosed:
 		return conflict("%s", e.Message)
 	case tree.CodeConflict:
 		return concurrentUpdate(e.Message)

@@ -81,7 +81,7 @@ type AuditRecord struct {
 // removed.
 type Change struct {
 	// Kind is class_name, trait_name, aggregate_name, provider, inventory, trait, aggregate, device,
-	// device_metadata, consumer, allocation, id or conditions.
+	// device_metadata, consumer, allocation, id, conditions or pools.
 	Kind     string `json:"kind"`
 	Provider string `json:"provider,omitempty"` // UUID
 	Name     string `json:"name,omitempty"`     // provider name

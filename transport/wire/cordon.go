@@ -56,10 +56,17 @@ type CordonProvider struct {
 	Since    *time.Time `json:"since,omitempty"`
 }
 
-// UncordonProvider removes a provider's own cordon, but not those of its ancestors.
+// UncordonProvider removes a provider's own cordon, but not those of its ancestors. If a service sends it, a
+// person's cordon stays, and Result.OutOfService has it.
 type UncordonProvider struct {
 	Provider string `json:"provider"`
 }
+
+// OpenPools lets the pools give out ids again after a restore. It needs an administrator.
+type OpenPools struct{}
+
+// ClosePools closes the pools of ids, as a restore does; see CodePoolsClosed. It needs an administrator.
+type ClosePools struct{}
 
 // OutagesAnswer lists the providers that were taken out of service, in order of creation.
 type OutagesAnswer struct {

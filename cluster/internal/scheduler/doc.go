@@ -38,7 +38,7 @@
 //     reservation.go), and its share of the limits. It keeps only as much as it needs. In the fair order,
 //     entries that compete for the same machines have one reservation.
 //   - An entry that a limit blocks gets its share, but reserves no machine.
-//   - An entry that no end can help keeps nothing.
+//   - An entry that no end can help keeps nothing. That includes one that needs an id while the pools are closed.
 //   - An entry that waits for a held lock or in a full pool finds nothing to keep, and the next rounds pass over its group (park.go).
 //
 // A later entry may use a reservation or a share only if the expected ends show that this can't delay the earlier entry

@@ -40,3 +40,39 @@ func TestClaimForTooManyIDsDoesNotWait(t *testing.T) {
 		f.want(c.name, f.serve(), c.want)
 	}
 }
+
+// The pools may stay closed for hours, so a claim that needs an id must keep no GPU idle meanwhile.
+func TestClaimsWaitInOrderWhileThePoolsAreClosed(t *testing.T) {
+	const class = "IPV4_ADDRESS"
+	for name, where := range map[string]option{"on one machine": below(1), "anywhere": func(*testClaim) {}} {
+		t.Run(name, func(t *testing.T) {
+			f := newFarm(t, 1, 2)
+			pool := inventory(class, 9)
+			pool[0].IDs = idset.Ranges(idset.ListOf([]idset.ID{{Lo: 1}, {Lo: 9}}))
+			f.apply(tree.SetInventories{Provider: tree.ByName("m1"), Inventories: pool}, tree.ClosePools{})
+			f.join("running", 1)
+			wide := f.join("wide", 2, also(class, 1), where)
+			narrow := f.join("narrow", 1, also(class, 1), where)
+			f.want("while the pools are closed", f.serve(), "running")
+			for _, e := range []*Entry{wide, narrow} {
+				if got := f.status(e); !got.PoolsClosed || got.Start != 0 {
+					t.Errorf("got %+v, want a wait for the pools, without an expected start", got)
+				}
+			}
+			f.join("without ids", 1)
+			f.want("a later claim", f.serve(), "without ids")
+			f.release("without ids")
+			f.want("with a free GPU", f.serve(), "")
+
+			f.apply(tree.OpenPools{})
+			f.want("while the first claim waits for a GPU", f.serve(), "")
+			if got := f.status(wide); got.PoolsClosed {
+				t.Errorf("got %+v after the opening, want a wait for room", got)
+			}
+			f.release("running")
+			f.want("on an idle machine", f.serve(), "wide")
+			f.release("wide")
+			f.want("afterwards", f.serve(), "narrow")
+		})
+	}
+}

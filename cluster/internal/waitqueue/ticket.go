@@ -103,6 +103,8 @@ type Outlook struct {
 	AboveLimit bool `json:"AboveLimit,omitzero"`
 	// Obstacle is a provider that must return to service before the claim can fit, or zero.
 	Obstacle tree.UUID `json:"Obstacle,omitzero"`
+	// PoolsClosed is as in scheduler.Explanation.
+	PoolsClosed bool `json:"PoolsClosed,omitzero"`
 	// Planned and KeptFor are as in scheduler.Explanation. KeptFor is an Item.ID.
 	Planned tree.UUID `json:"Planned,omitzero"`
 	KeptFor string    `json:"KeptFor,omitzero"`

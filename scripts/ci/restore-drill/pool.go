@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -40,14 +41,14 @@ func claimAddress(ctx context.Context, c *client.Client, named ...string) (strin
 	return r.Chosen[0].IDs(addressClass)[0], nil
 }
 
-// checkPool acts as a new client, and then as the holder of an address whose claim the restore has lost.
+// checkPool acts as a new client, then as the holder of an address whose claim the restore has lost, and then as the
+// administrator who opens the pools.
 func (d *drill) checkPool(ctx context.Context, c *client.Client, inUse string) error {
-	next, err := claimAddress(ctx, c)
-	if err != nil {
+	switch early, err := claimAddress(ctx, c); {
+	case err == nil:
+		return fmt.Errorf("a new claim got %s before the pools were opened", early)
+	case !errors.Is(err, client.ErrPoolsClosed):
 		return err
-	}
-	if next == inUse {
-		return fmt.Errorf("the address %s was given out after the archive, and again after the restore", inUse)
 	}
 	again, err := claimAddress(ctx, c, inUse)
 	if err != nil {
@@ -56,6 +57,16 @@ func (d *drill) checkPool(ctx context.Context, c *client.Client, inUse string) e
 	if again != inUse {
 		return fmt.Errorf("the holder of %s has named that address, but got %s", inUse, again)
 	}
-	d.logf("a new claim gets %s, and the holder of %s gets that back", next, inUse)
+	if err := d.commandJSON(ctx, &struct{}{}, "uncordon", "--pools"); err != nil {
+		return err
+	}
+	next, err := claimAddress(ctx, c)
+	if err != nil {
+		return err
+	}
+	if next == inUse {
+		return fmt.Errorf("the address %s was given out after the archive, and again after the restore", inUse)
+	}
+	d.logf("the holder of %s gets that back, and a new claim gets %s once the pools are open", inUse, next)
 	return nil
 }

@@ -28,7 +28,7 @@ func NewWatch() *cobra.Command {
 			"responds, the command reports it and keeps trying. With -o json there is one\n" +
 			"event per line; to resume after an event, pass its cursor to --after.\n\n" +
 			"Kinds of values: provider (names and parents), inventory, trait, aggregate,\n" +
-			"device, device_metadata, consumer, allocation, id, conditions, cordon,\n" +
+			"device, device_metadata, consumer, allocation, id, conditions, cordon, pools,\n" +
 			"class_name, trait_name, aggregate_name.",
 		Example: "  treenode watch\n  treenode watch --below rack-3 --kinds inventory,trait\n  treenode watch --project web -o json",
 		Args:    cobra.NoArgs,

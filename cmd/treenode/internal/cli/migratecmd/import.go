@@ -212,6 +212,9 @@ func printImported(out io.Writer, r importResult) error {
 	if len(r.StandardNames) > 0 {
 		text += "these standard traits and classes of a newer OpenStack release were new to the cluster: " + strings.Join(r.StandardNames, ", ") + "\n"
 	}
+	if r.PoolsClosed {
+		text += "the pools of ids are closed, as in the source; repair them, and then run: treenode uncordon --pools\n"
+	}
 	if len(r.WithoutEnd) > 0 {
 		text += "these leased claims were imported without their leases, and stay until you release them: " + strings.Join(r.WithoutEnd, " ") + "\n"
 	}

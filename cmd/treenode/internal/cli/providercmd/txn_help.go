@@ -46,6 +46,8 @@ var TxnOps = []txnPart{
 	{"add_standard_names", "add standard names of a newer OpenStack", "{traits: [HW_CPU_X86_NEWER]}"},
 	{"cordon", "take a provider out of service", "{provider: host-1, reason: fan broken}"},
 	{"uncordon", "put a provider back into service", "{provider: host-1}"},
+	{"close_pools", "keep the pools from giving out ids, as a restore does", "{}"},
+	{"open_pools", "let the pools give out ids again", "{}"},
 	{"hold", "set when a claim expires; a claim made without an end cannot get one", "{consumer: 0190b3a4-0000-7000-8000-000000000003, for_seconds: 14400}"},
 	{"set_limit", "limit how much a project may hold; omit limit to remove it", "{project: ml, resource_class: PGPU, limit: 10}"},
 	{"set_user_limit", "the same for a user, or * for each; the class duration is a claim's seconds", "{user: ann, resource_class: PGPU, limit: 4}"},

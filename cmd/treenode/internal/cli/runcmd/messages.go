@@ -83,7 +83,7 @@ func (c *reporter) waiting(ctx context.Context, q wire.Question, status wire.Wai
 		warn(c.session, "job %s is in the queue", c.id)
 	}
 	c.wait.Update(ctx, status)
-	if status.Cause == wire.WaitingForRoom {
+	if status.Cause == wire.WaitingForRoom && status.Reason != wire.BecausePoolsClosed {
 		c.suggestMachines(ctx, q)
 	}
 }

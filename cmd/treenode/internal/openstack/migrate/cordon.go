@@ -29,3 +29,12 @@ func (p *planner) planCordons() {
 		p.plan.Summary.CordonsMade++
 	}
 }
+
+// planClosedPools closes the target's pools if the source's are closed, because ids that are free in the source may be
+// in use. That must come before any pool is copied. An import never opens the pools.
+func (p *planner) planClosedPools() {
+	if p.source.PoolsClosed && !p.target.PoolsClosed {
+		p.newStage("closed pools", false)(wire.Op{ClosePools: &wire.ClosePools{}})
+		p.plan.Summary.PoolsClosed = true
+	}
+}

@@ -60,7 +60,7 @@ func (e *exporter) begin(digest wire.Digest, known Known) error {
 	e.order, e.lines = newTopoSorter(digest.Providers), nil
 	e.deferred.Empty()
 	e.limits, e.userLimits = known.Limits, known.UserLimits
-	header := Header{formatName, known.Version, atOf(digest), known.AggregateNames}
+	header := Header{formatName, known.Version, atOf(digest), known.AggregateNames, digest.PoolsClosed}
 	return e.writeHeader(header, customOnly(known.ResourceClasses), customOnly(known.Traits))
 }
 
