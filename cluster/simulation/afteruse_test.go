@@ -92,7 +92,7 @@ func (r *labRun) play() {
 		return
 	}
 	r.releaseUses(random)
-	r.mustChange(random, tree.OpenIDs{})
+	r.mustChange(random, tree.OpenPools{})
 	r.amidFaults(r.clients()...)
 	r.freeAll(random)
 	ledger := newLedger(r.workload)

@@ -94,7 +94,7 @@ func (r *poolRun) repair(restored *cluster.View) {
 	for p := range restored.Tree.Cordoned(0) { // the operator was stopped in the middle of a step
 		r.mustChange(random, tree.UncordonProvider{Provider: tree.ByName(p.Name())})
 	}
-	r.mustChange(random, tree.OpenIDs{})
+	r.mustChange(random, tree.OpenPools{})
 }
 
 // hold takes one step of a program: it claims ids, checks them or releases them.

@@ -271,13 +271,13 @@ func (r *subnetRun) repair(random *rand.Rand, lost *cluster.View) {
 		r.mustChange(random, claimOf(consumer, allocations...))
 		r.count("claims made again", 1)
 	}
-	r.mustChange(random, tree.OpenIDs{})
+	r.mustChange(random, tree.OpenPools{})
 }
 
-// checkJournal checks every state after first. isClosed is set if the cluster must pick no id before an OpenIDs.
+// checkJournal checks every state after first. isClosed is set if the cluster must pick no id before an OpenPools.
 func (r *subnetRun) checkJournal(j *journal, first *cluster.View, isClosed bool) {
 	for e := range j.since(first) {
-		isClosed = isClosed && len(opsOf[tree.OpenIDs](e.accepted...)) == 0
+		isClosed = isClosed && len(opsOf[tree.OpenPools](e.accepted...)) == 0
 		for c := range e.after.Tree.Consumers(tree.UUID{}) {
 			got := idsIn(e.after, c.UUID())
 			switch want, known := r.ids[c.UUID()]; {
