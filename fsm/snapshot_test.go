@@ -31,7 +31,7 @@ func wantSameView(t testing.TB, want, have *View) {
 
 func TestRecordsRoundTrip(t *testing.T) {
 	later := filled[tree.Meta](t)
-	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}, queueMark{true, 900}}, (*codec).headerWithQueue)
+	roundTrip(t, snapshotHeader{1000, start, later, uuid(7), nil, uuid(8), "other", TicketKey{[16]byte{1}, start}, queueMark{true, 900}}, (*codec).headerWithClosed)
 	expired := filled[tree.ExpiredClaim](t)
 	expired.Hold.IdleStop = 0 // an expiry withdraws a notice
 	roundTrip(t, expired, (*codec).expiredClaim)
@@ -40,7 +40,7 @@ func TestRecordsRoundTrip(t *testing.T) {
 	roundTrip(t, filled[tree.Job](t), (*codec).jobWithFields)
 	roundTrip(t, filled[tree.CancellationRecord](t), (*codec).cancellation)
 	roundTrip(t, filled[tree.StoppingJobs](t), (*codec).stopping)
-	later.ResumableFrom = 0 // older headers lack it
+	later.ResumableFrom, later.PoolsClosed = 0, false // older headers lack them
 	first := later
 	first.Rules = tree.RulesFirst
 	roundTrip(t, first, (*codec).meta)

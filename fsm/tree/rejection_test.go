@@ -85,5 +85,5 @@ func TestCodes(t *testing.T) {
 	}
 	equal(t, "an unknown code", Code(999).String(), "code_999")
 	equal(t, "code zero", Code(0).String(), "code_0")
-	equal(t, "codes", len(seen), 36)
+	equal(t, "codes", len(seen), 37)
 }
