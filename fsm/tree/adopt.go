@@ -43,7 +43,7 @@ func (d *draft) adopt(uuid UUID, user string) error {
 		return d.putExpired(&next)
 	}
 	old, exists := d.consumer(uuid)
-	if !exists || old.owner.user != "" {
+	if !exists || old.owner.user != "" || d.isLeftover(old) {
 		return nil
 	}
 	wanted := *old.owner

@@ -57,7 +57,10 @@ func (s *State) HasGPUJobs() bool {
 		return false
 	}
 	for id, h := range s.Holds(UUID{}) {
-		if c, _ := s.consumer(id); h.Lease != 0 && c.gpus() > 0 {
+		if h.Lease == 0 { // there may be very many rests
+			continue
+		}
+		if c, _ := s.consumer(id); c.gpus() > 0 {
 			return true
 		}
 	}

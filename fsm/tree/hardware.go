@@ -8,8 +8,11 @@ import (
 // The classes and traits that describe hardware are the only ones that an agent may change. They decide
 // the results of log entries, so a change to this file needs new Rules.
 
+// hardwareIDClass is the class of the devices by which an agent recognizes its host.
+const hardwareIDClass = "CUSTOM_HARDWARE_ID"
+
 var (
-	hardwareClasses = [...]string{"VCPU", "PCPU", "MEMORY_MB", "DISK_GB", "PGPU", "VGPU", "FPGA", "PCI_DEVICE", "SRIOV_NET_VF", "CUSTOM_HARDWARE_ID", "CUSTOM_GPU_INFO"}
+	hardwareClasses = [...]string{"VCPU", "PCPU", "MEMORY_MB", "DISK_GB", "PGPU", "VGPU", "FPGA", "PCI_DEVICE", "SRIOV_NET_VF", hardwareIDClass, "CUSTOM_GPU_INFO"}
 	hardwareTraits  = [...]string{
 		machineTrait, "HW_NUMA_ROOT", "HW_NIC_SRIOV", "HW_NIC_OFFLOAD_RDMA", "STORAGE_DISK_SSD", "STORAGE_DISK_HDD",
 		"CUSTOM_GPU_MIG", "CUSTOM_GPU_PARTITION", "CUSTOM_GPU_UNUSABLE",

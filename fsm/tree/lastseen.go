@@ -85,7 +85,7 @@ func (s *State) BeforeOutage(consumer UUID) Time {
 // beforeOutage implements BeforeOutage. c may be nil.
 func (t *tables) beforeOutage(uuid UUID, c *consumer) Time {
 	// Most claims are newer than the last gap, and need no lookup.
-	if len(t.gaps) == 0 || c == nil || t.gaps[len(t.gaps)-1].from < c.updated || c.gpus() == 0 {
+	if len(t.gaps) == 0 || c == nil || t.gaps[len(t.gaps)-1].from < c.updated || c.gpus() == 0 || t.isLeftover(c) {
 		return 0
 	}
 	hold, held := t.holds.get(uuid)

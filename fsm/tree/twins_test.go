@@ -15,8 +15,8 @@ func TestTwinsDecideEveryField(t *testing.T) {
 		// Twins have one root, because they have one parent. Ties go to the lowest number. Only a request that
 		// avoids providers reads the UUID of a twin. Inventories are compared whole.
 		reflect.TypeFor[provider](): {"parent inventories features", "root number uuid name generation created updated numAllocations"},
-		// Only requests for GPUs read devices and the reason of a cordon. No search reads ids.
-		reflect.TypeFor[features](): {"traits aggregates cordon", "devices numberings"},
+		// Only requests for GPUs read devices and the reason of a cordon. No search reads ids, or what follows a use.
+		reflect.TypeFor[features](): {"traits aggregates cordon", "devices numberings afterUses"},
 	}
 	for typ, fields := range decided {
 		for field := range typ.Fields() {
