@@ -248,7 +248,7 @@ func changeTime(line []byte) (at time.Time, ok bool) {
 func (r *Record) lacksAllocations() bool {
 	has := func(op tree.Op) bool { return slices.Contains(r.Ops, op.Kind()) }
 	if r.MoreChanges > 0 {
-		return has(tree.Claim{}) || has(tree.Release{}) || has(tree.EndHolds{}) || has(tree.Reshape{})
+		return has(tree.Claim{}) || has(tree.Release{}) || has(tree.ReleaseClean{}) || has(tree.EndHolds{}) || has(tree.Reshape{})
 	}
 	return len(r.Changes) == 0 && has(tree.Claim{}) // written before lines had values
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -246,5 +247,27 @@ func TestConditionsCountAsGrowth(t *testing.T) {
 		if got := new(Guard).Exempt(s, 2, c.txn); got != c.want {
 			t.Errorf("%s: Exempt() = %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+// Giving something up adds a leftover, and cleaning one of its ids adds a claim. Both pass when no allowance is left.
+func TestThingsComeBackDuringAShortage(t *testing.T) {
+	cleaned := inventories(4, "VCPU")
+	cleaned[0].AfterUse = "clean"
+	used := apply(t, newState(t).WithRules(tree.RulesNewest), tree.PutInventories{Provider: host, Inventories: cleaned})
+	drop := claimOf("CUSTOM_LOCK", 0)
+	dirty, cleaning := apply(t, used, drop), claimOf("VCPU", 1)
+	for c := range dirty.Consumers(tree.UUID{}) {
+		if c.IsLeftover() {
+			cleaning.Consumers = append(cleaning.Consumers, tree.ConsumerClaim{Consumer: c.UUID()})
+		}
+	}
+	g := new(Guard)
+	g.baseline.Store(&counts{consumers: -maxLeases})
+	details := tree.SetDetails{Consumer: uuidOf(1), Command: strings.Repeat("x", tree.MaxDetailBytes)}
+	apply(t, dirty, cleaning, leaseOf(1), details) // a rejected transaction would pass in any case
+	got := []bool{g.Exempt(used, 2, txnOf(drop)), g.Exempt(dirty, 2, txnOf(cleaning, leaseOf(1), details)), g.Exempt(dirty, 2, txnOf(claimOf("VCPU", 1), leaseOf(1)))}
+	if want := []bool{true, true, false}; !slices.Equal(got, want) {
+		t.Errorf("a drop, a cleaning and a new lease: got Exempt() = %v, want %v", got, want)
 	}
 }

@@ -172,7 +172,7 @@ func (pl *plan) exact(s *tree.State, endOf func(tree.Consumer) tree.Time) *plan 
 func firstToEnd(s *tree.State, class string, n int64, counts func(tree.Consumer) bool, endOf func(tree.UUID, tree.Hold) tree.Time) (consumers []tree.UUID) {
 	var first []ending
 	latest := never
-	for id, hold := range s.HoldsAmong([]string{class}) {
+	for id, hold := range endsAmong(s, []string{class}) {
 		if hold.Until-handover >= latest && s.HasOwnEnd(id, hold) {
 			continue
 		}

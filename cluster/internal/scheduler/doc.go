@@ -12,7 +12,7 @@
 //     Submitted jobs have groups of their own.
 //   - A declared end is when a claim will have given back its resources, including its grace period. A claim
 //     with only a lease ends at an unknown time. A claim with neither is endless. Forecasts and backfill also expect
-//     a claim to end after a notice for idle GPUs. See ends.go.
+//     a claim to end after a notice for idle GPUs. See ends.go, and leftover.go for what is dirty or resting.
 //   - A plan is the resources on which a claim will fit once the claims in its way have ended. It has a part for
 //     each class on each machine. A reservation is a plan in force for one round. Its free resources are idle.
 //   - A share is the part of a project's or user's limit that is set aside for an entry.

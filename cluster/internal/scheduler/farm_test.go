@@ -55,7 +55,7 @@ func newFarm(t testing.TB, machines, gpus int) *farm {
 	}
 	f.scheduler = New(func(s *tree.State, consumer tree.UUID) bool {
 		_, ends := s.HoldOf(consumer)
-		return ends && !f.permanent[consumer]
+		return (ends && !f.permanent[consumer]) || AwaitsCleaner(s, consumer)
 	})
 	return f
 }

@@ -21,7 +21,7 @@ func (sim *Simulation) noteHolds() {
 		}
 	}
 	atOnce := slices.Collect(maps.Keys(sim.outer))
-	for id, hold := range s.HoldsAmong(sim.classes) {
+	for id, hold := range endsAmong(s, sim.classes) {
 		switch {
 		case sim.outer[id]:
 		case !s.HasOwnEnd(id, hold), hold.Until == 0 && sim.assumeEnds:
