@@ -93,8 +93,8 @@ func (s *Store) LoseLeader() { s.Node.LoseLeader() }
 // Lead makes this node the cluster's leader.
 func (s *Store) Lead() { s.Node.Lead() }
 
-// EndHolds ends all timed and leased claims, as if they had expired. They never expire
-// otherwise in a Store.
+// EndHolds ends all timed and leased claims, as if they had expired, and the rests that had
+// begun before the call. They never expire otherwise in a Store.
 func (s *Store) EndHolds() error { return s.Node.EndHolds() }
 
 // ServeHTTP passes a request to the next fault, or else to the store.
