@@ -33,6 +33,7 @@ var TxnOps = []txnPart{
 	{"claim", "replace the claims of consumers; conditions are optional", "\n    consumers:\n    - uuid: " + exampleConsumer +
 		"\n      allocations:\n      - {provider: host-1, resources: {VCPU: 2}, conditions: {VCPU: {traits: [HW_CPU_X86_AVX2]}}}"},
 	{"release", "release the claims of consumers", "{consumers: [" + exampleConsumer + "]}"},
+	{"release_clean", "the same, but free what needs a cleaning or a rest", "{consumers: [" + exampleConsumer + "]}"},
 	{"reshape", "replace inventories and claims together", "\n    inventories: {host-1: {VCPU: {total: 32}}}\n    consumers:\n    - uuid: " +
 		exampleConsumer + "\n      allocations: [{provider: host-1, resources: {VCPU: 4}}]"},
 	{"create_resource_class", "add a class; the name begins with CUSTOM_", "{name: CUSTOM_LICENCE}"},

@@ -21,7 +21,7 @@ type claimLocation struct {
 	// locked is set if the job takes this machine's locks.
 	locked bool
 	// unprotected lists the allocations that no lock covers: those elsewhere, devices that the
-	// agent has not seen, and those with ids.
+	// agent has not seen, those with ids, and those that need a cleaning or a rest.
 	unprotected []wire.ChosenAllocation
 }
 
@@ -104,7 +104,7 @@ func (r *runner) locate(ctx context.Context) error {
 	r.location.unprotected = slices.Clone(r.location.elsewhere)
 	for _, a := range details.Hold.Allocations {
 		isLocal := slices.ContainsFunc(r.location.local, func(c devicelock.Claimed) bool { return c.UUID == a.Provider })
-		if isLocal && (len(a.IDs) > 0 || locks.Missing(a.Provider)) {
+		if isLocal && (len(a.IDs) > 0 || locks.Missing(a.Provider) || r.location.hasAfterUse(a)) {
 			r.location.unprotected = append(r.location.unprotected, a)
 		}
 	}

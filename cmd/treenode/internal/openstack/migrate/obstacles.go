@@ -72,7 +72,7 @@ func (p *planner) obstacles() Obstacles {
 			}
 		}
 	}
-	found = append(found, p.idObstacles()...)
+	found = slices.Concat(found, p.idObstacles(), p.afterUseObstacles())
 	if !p.options.Prune {
 		found = slices.Concat(found, p.aggregateNames.obstacles(), p.consumerNames.obstacles())
 	}
