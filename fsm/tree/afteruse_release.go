@@ -19,6 +19,12 @@ func (o ReleaseClean) summary() string { return Release(o).summary() }
 
 func (o ReleaseClean) apply(d *draft) error { return Release(o).release(d, true) }
 
+// needsCleaning reports whether c has something that needs cleaning. The end of a rest does not free that, even if its
+// inventory has changed meanwhile.
+func (t *tables) needsCleaning(c *consumer) bool {
+	return slices.ContainsFunc(c.allocations, func(a allocation) bool { return t.record(a.provider).afterUseOf(a.class) == afterUseClean })
+}
+
 // checkNoLeftover rejects an operation that names a leftover.
 func (t *tables) checkNoLeftover(op Op, code Code) (err error) {
 	op.targets(func(target Target) {
