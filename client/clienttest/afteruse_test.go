@@ -122,7 +122,7 @@ func TestCleanerSelects(t *testing.T) {
 		l.must(l.Cordon(t.Context(), "a", "broken"))
 		l.want("a cordoned board", l.clean(dirtyBoard(), 0, true), "nothing_fits")
 		named := dirtyBoard()
-		named.Question.Below = "a"
+		named.Question.Below, named.Question.InOne = "a", "machine"
 		l.want("a cordoned board by name", l.clean(named, 0, true), "a")
 	})
 }
@@ -136,7 +136,7 @@ func TestCleanerRefusesWhatItWouldIgnore(t *testing.T) {
 			"an id":             func(f *client.FindClaim) { f.Question.Groups[0].IDs = map[string][]string{board: {"1"}} },
 			"a forbidden trait": func(f *client.FindClaim) { f.Question.Groups[0].Forbidden = []string{"CUSTOM_ARM"} },
 			"a preference":      func(f *client.FindClaim) { f.Question.Prefer = "pack" },
-			"a level":           func(f *client.FindClaim) { f.Spread = "rack" },
+			"a level":           func(f *client.FindClaim) { f.Question.InOne = "rack" },
 			"a type":            func(f *client.FindClaim) { f.Type = "INSTANCE" },
 		} {
 			f := dirtyBoard()

@@ -24,7 +24,8 @@ const farmSyntax = "  providers:\n  - name: rack-1\n    children:\n    - name: h
 
 const farmFileHelp = "A provider is identified by its name, or by its uuid if it has one. To place it, list it under its parent's\n" +
 	"children, or give its parent. An inventory is an amount, or {total: 64, reserved: 2, allocation_ratio: 4}. To number\n" +
-	"its units, write {ids: [100-2099, 3000]} or {ids: [10.8.0.0/20], space: fra}. Files for \"provider populate\" work too.\n\n" + farmSyntax
+	"its units, write {ids: [100-2099, 3000]} or {ids: [10.8.0.0/20], space: fra}. To have a thing cleaned or rested after each use, " +
+	"add after_use: clean or after_use: 5m. Files for \"provider populate\" work too.\n\n" + farmSyntax
 
 // applyFlags holds the flags of apply and diff.
 type applyFlags struct {
