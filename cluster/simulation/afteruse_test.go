@@ -29,6 +29,9 @@ const (
 	addressRest      = 3 * time.Second
 )
 
+// userTypes are the types of the users' claims. A type is free text, so that of a leftover must make no difference.
+var userTypes = []string{"JOB", tree.TypeResting, tree.TypeDirty}
+
 // labRun is a history in which users and cleaners take turns on things. They take no care, so all safety is the store's.
 type labRun struct{ *workload }
 
@@ -45,6 +48,8 @@ type ending struct {
 	name string
 	// hold has the claim's lease or duration.
 	hold candidates.Choice
+	// moves is set if the claim is to be small and on a machine, so that another machine often has room for it.
+	moves bool
 	// end reports whether the store has accepted the change that the ending is named after.
 	end func(use) bool
 }
@@ -57,8 +62,8 @@ var endings = []ending{
 	}},
 	{name: "removal of the user", end: use.removeUser},
 	{name: "drop", end: use.drop},
-	{name: "move", end: func(u use) bool { return u.amend(u.random, u.consumer, candidates.Amendment{Move: &candidates.Move{}}) }},
-	{name: "migration", end: use.migrate},
+	{name: "move", moves: true, end: use.move},
+	{name: "migration", moves: true, end: use.migrate},
 	{name: "successor in the same transaction", end: use.offerToSuccessor},
 	{name: "claim again by name", end: use.claimAgain},
 	{name: "end of the duration", hold: candidates.Choice{For: time.Second.Microseconds()}, end: use.awaitExpiry},
@@ -67,7 +72,7 @@ var endings = []ending{
 
 func TestAfterUseAmidFaults(t *testing.T) {
 	playWorkloads(t, func(w *workload) { (&labRun{w}).play() },
-		"release", "drop", "end of the duration", "cleanings", "failed cleanings", "splits", "uses after a cleaning", "uses after a rest")
+		"release", "migration", "end of the duration", "cleanings", "failed cleanings", "splits", "uses after a cleaning", "uses after a rest")
 }
 
 func (r *labRun) play() {
@@ -162,8 +167,11 @@ func (r *labRun) use(random *rand.Rand, user string) {
 	for _, i := range random.Perm(len(classes))[:1+random.IntN(2)] {
 		resources = append(resources, candidates.Resource{Class: classes[i], Amount: pick(random, []int64{1, 1, 2})})
 	}
+	if e.moves {
+		resources = []candidates.Resource{{Class: pick(random, []string{boardClass, slotClass}), Amount: 1}}
+	}
 	choice := e.hold
-	choice.Consumers, choice.Remember = []tree.ConsumerClaim{{Consumer: u.consumer, User: user}}, true
+	choice.Consumers, choice.Remember = []tree.ConsumerClaim{{Consumer: u.consumer, User: user, Type: pick(random, userTypes)}}, true
 	if !r.choose(random, choice, resources...) {
 		u.claimLeftover()
 		return
@@ -212,22 +220,16 @@ func (u use) drop() bool {
 	return u.amend(u.random, u.consumer, candidates.Amendment{Drop: []candidates.Part{{Provider: a.Provider.String(), Class: a.Class, Amount: 1}}})
 }
 
-// migrate begins a migration, and drops either side.
+func (u use) move() bool {
+	return u.amend(u.random, u.consumer, candidates.Amendment{Move: &candidates.Move{}})
+}
+
+// migrate begins a migration, and finishes or aborts it. Each side is one unit.
 func (u use) migrate() bool {
 	if !u.amend(u.random, u.consumer, candidates.Amendment{Move: &candidates.Move{KeepSource: true}}) {
 		return false
 	}
-	c, _ := u.read(u.random).Tree.FindConsumer(u.consumer)
-	var side []candidates.Part
-	var machine tree.Provider
-	for _, i := range u.random.Perm(len(c.Allocations())) {
-		a := c.Allocations()[i]
-		if m := a.Provider.MarkedMachine(); m.Exists() && (!machine.Exists() || m.UUID() == machine.UUID()) {
-			machine = m
-			side = append(side, candidates.Part{Provider: a.Provider.Name(), Class: a.Class})
-		}
-	}
-	return u.amend(u.random, u.consumer, candidates.Amendment{Drop: side})
+	return u.drop()
 }
 
 // offerToSuccessor releases the claim, and asks for its things for another consumer in the same transaction.
@@ -266,7 +268,9 @@ func (u use) resume() bool {
 }
 
 func pickLeftover(random *rand.Rand, view *cluster.View, types ...string) (_ tree.Consumer, found bool) {
-	all := slices.DeleteFunc(slices.Collect(view.Tree.Consumers(tree.UUID{})), func(c tree.Consumer) bool { return !slices.Contains(types, c.Type()) })
+	all := slices.DeleteFunc(slices.Collect(view.Tree.Consumers(tree.UUID{})), func(c tree.Consumer) bool {
+		return c.Project() != tree.AfterUseProject || !slices.Contains(types, c.Type())
+	})
 	if len(all) == 0 {
 		return tree.Consumer{}, false
 	}

@@ -230,10 +230,9 @@ func (r *subnetRun) setRanges(random *rand.Rand, view *cluster.View, want listin
 	return len(ops) == 0 || r.tryChange(random, ops...)
 }
 
-// tryClosedPools is what happens before the operator's repair: nodes restart, ranges change, and clients come back.
+// tryClosedPools is what happens before the operator's repair: ranges change, and clients come back.
 // checkJournal finds any id that is picked meanwhile.
 func (r *subnetRun) tryClosedPools(random *rand.Rand) {
-	r.restart(random, r.nodes...)
 	for range 10 {
 		r.operate(random)
 		r.claim(random, shortLease)

@@ -45,8 +45,9 @@
 // A history must end with a linearizable read, because no write is assumed to
 // take effect after the highest revision in any response.
 //
-// A move of a provider that separates two parts of a claim may be accepted or
-// rejected. cluster/simulation checks that no claim is parted from its pool.
+// A move of a provider out of the subtree of another, while a claim has both, may
+// be accepted or rejected. cluster/simulation checks that no claim is parted from
+// its pool.
 //
 // Wall-clock times, names, the traits of providers, and aggregates are not modelled.
 package check

@@ -74,11 +74,13 @@ func TestRejectedMoveOfProvider(t *testing.T) {
 		amounts []Amount
 		want    bool
 	}{
-		"claim on it and another": {[]Amount{{FixedHost, 1}, {VariedHost, 1}}, true},
-		"claim on it alone":       {[]Amount{{FixedHost, 1}}, false},
-		"claim on two others":     {[]Amount{{FixedHost + 1, 1}, {VariedHost, 1}}, false},
+		"claim on it and its parent": {[]Amount{{FixedHost, 1}, {VariedHost, 1}}, true},
+		"claim on it and another":    {[]Amount{{FixedHost, 1}, {VariedHost + 1, 1}}, false},
+		"claim on it alone":          {[]Amount{{FixedHost, 1}}, false},
+		"claim on two others":        {[]Amount{{FixedHost + 1, 1}, {VariedHost, 1}}, false},
 	} {
 		s := newScript(t)
+		s.write(Move, Args{Provider: FixedHost, Parent: VariedHost})
 		if o := s.write(Claim, Args{Claims: []ConsumerClaim{{Amounts: c.amounts}}}); o.Outcome != OK {
 			t.Fatalf("%s: got %s, want a claim", name, o)
 		}

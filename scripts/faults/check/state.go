@@ -98,30 +98,26 @@ func (s *State) Apply(kind Kind, a *Args) (rejection string) {
 
 // explainsRejection reports whether the store may reject a write in this state, with the code that it got.
 //
-// The store rejects a move of a provider that would part a claim from something that it uses. The model does not know
-// which providers serve each other. It allows that rejection for any move that separates two parts of a claim.
+// The store may reject a move after which one provider of a claim is no longer below another. It need not: older versions
+// lack that rule, and it exempts claims of only ids.
 func (s *State) explainsRejection(o *Op) bool {
-	probe := *s // Apply changes the state if it accepts the write
-	code := probe.Apply(o.Kind, &o.Args)
-	if code == "" && o.Kind == Move && s.isSpannedByClaim(o.Args.Provider) {
+	next := *s
+	code := next.Apply(o.Kind, &o.Args)
+	if code == "" && o.Kind == Move && s.hasClaimPartedIn(&next) {
 		code = codeInventoryInUse
 	}
 	return code == o.Code
 }
 
-// isSpannedByClaim reports whether a claim has allocations both inside and outside a subtree.
-func (s *State) isSpannedByClaim(top int8) bool {
+// hasClaimPartedIn reports whether a provider of a claim is below another of them in s, but not in next.
+func (s *State) hasClaimPartedIn(next *State) bool {
 	for c := range s.Consumers {
-		inside, outside := false, false
-		for _, held := range s.Consumers[c].Held {
-			if held.Amount != 0 {
-				within := s.isWithin(held.Provider, top)
-				inside = inside || within
-				outside = outside || !within
+		for _, a := range s.Consumers[c].Held {
+			for _, b := range s.Consumers[c].Held {
+				if a.Amount != 0 && b.Amount != 0 && s.isWithin(a.Provider, b.Provider) && !next.isWithin(a.Provider, b.Provider) {
+					return true
+				}
 			}
-		}
-		if inside && outside {
-			return true
 		}
 	}
 	return false
