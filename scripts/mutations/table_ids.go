@@ -43,7 +43,7 @@ func idMutations() []mutation {
 			name: "ids-resume-others",
 			bug:  "a lease resumes with other ids than its job uses",
 			edits: []edit{{
-				file: "fsm/tree/expired.go",
+				file: "fsm/tree/idfollow.go",
 				old:  "a.amount, c.idsAt(j), ",
 				new:  "a.amount, c.idsAt(j)[:0], ",
 			}},
