@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"iter"
 	"unicode/utf8"
 
 	"github.com/treenode/treenode/fsm/tree"
@@ -38,23 +39,37 @@ func (r *Record) addChanges(t *tree.Touched) {
 	if t == nil || t.Rules() < tree.RulesTombstones {
 		return
 	}
-	if r.appendChanges(t, maxChangeBytes, func(tree.Change) bool { return true }) == 0 {
+	if r.appendAll(t) {
 		return
 	}
 	r.Changes = nil
 	isName := func(c tree.Change) bool { return c.Kind == tree.ChangedProvider && c.Field == "name" }
-	omitted := r.appendChanges(t, maxChangeBytes, isName)
+	omitted := r.appendChanges(t.ChangesFor(func(tree.UUID) bool { return false }), maxChangeBytes, isName)
 	budget := maxChangeBytes
 	for i := range r.Changes {
 		budget -= r.Changes[i].size()
 	}
-	r.MoreChanges = omitted + r.appendChanges(t, budget, func(c tree.Change) bool { return !isName(c) })
+	r.MoreChanges = omitted + r.appendChanges(t.Changes(), budget, func(c tree.Change) bool { return !isName(c) })
+}
+
+// appendAll reports whether all changes fit in a record. It stops at the first that does not.
+func (r *Record) appendAll(t *tree.Touched) bool {
+	budget := maxChangeBytes
+	for c := range t.Changes() {
+		v := valueOf(c)
+		budget -= v.size()
+		if budget < 0 {
+			return false
+		}
+		r.Changes = append(r.Changes, v)
+	}
+	return true
 }
 
 // appendChanges appends the wanted changes that fit in budget bytes, and returns
 // how many more there are.
-func (r *Record) appendChanges(t *tree.Touched, budget int, wanted func(tree.Change) bool) (omitted int) {
-	for c := range t.Changes() {
+func (r *Record) appendChanges(changes iter.Seq[tree.Change], budget int, wanted func(tree.Change) bool) (omitted int) {
+	for c := range changes {
 		if !wanted(c) {
 			continue
 		}
