@@ -69,6 +69,7 @@ func Cluster(c wire.Cluster, f *Findings) {
 	checkLeader(c, f)
 	checkQuorum(c.Members, f)
 	checkWrites(c.Members, f)
+	checkPools(c, f)
 	checkVersions(c, f)
 	checkQueueOrder(c.Members, f)
 	checkClocks(c.NodeID, c.Members, f)

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -67,7 +68,25 @@ func isID(user string) bool { return len(user) >= 32 && strings.Trim(user, "0123
 func (c *Consumer) Person() string { return c.Details.Person(c.User) }
 
 // Label returns what to call the claim; see ConsumerDetails.Label.
-func (c *Consumer) Label() string { return c.Details.Label(c.UUID, c.Name, c.User) }
+// A leftover is known by its state and its last user, as in "dirty, left by ann (build-1)".
+func (c *Consumer) Label() string {
+	if !c.IsLeftover() {
+		return c.Details.Label(c.UUID, c.Name, c.User)
+	}
+	state := "dirty"
+	if c.Type == TypeResting {
+		state = "resting"
+	}
+	if c.Details == nil {
+		return state
+	}
+	return state + ", " + c.Details.Command
+}
+
+// IsLeftover reports whether the claim only keeps something dirty or resting from being used.
+func (c *Consumer) IsLeftover() bool {
+	return c.Project == AfterUseProject && (c.User == "" || slices.Contains(c.Unset, UnsetUser))
+}
 
 // Label returns what to call the claim; see ConsumerDetails.Label.
 func (h *Holder) Label() string { return h.Details.Label(h.Consumer, h.Name, h.User) }

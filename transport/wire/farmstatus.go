@@ -15,8 +15,10 @@ type Status struct {
 	// LeaderError says why the queue and the usage of GPUs are missing. Only the leader has them.
 	LeaderError string `json:"leader_error,omitempty"`
 	// Warnings describe what stops the cluster or soon will: full disks, and certificates that expire within
-	// 30 days.
+	// 30 days. They also report closed pools and, in a status without filters, things that are not being cleaned.
 	Warnings []string `json:"warnings,omitempty"`
+	// PoolsClosed is as in Cluster.
+	PoolsClosed bool `json:"pools_closed,omitempty"`
 	// HasWebhook is set if the responding node has a webhook for messages to a chat.
 	HasWebhook bool `json:"has_webhook,omitempty"`
 
@@ -28,6 +30,10 @@ type Status struct {
 	Pools        []PoolStatus `json:"pools"`
 	OmittedPools int64        `json:"omitted_pools,omitempty"`
 	Queue        Queue        `json:"queue"`
+	// Things counts up to 64 classes: those that are cleaned or rest after a use, and then the custom classes that
+	// occur outside machines and pools, such as boards. It is empty with a filter by person, or for idle GPUs.
+	Things        []ThingCount `json:"things,omitempty"`
+	OmittedThings int64        `json:"omitted_things,omitempty"`
 	// WaitingOutside is the number of submitted jobs that wait outside the queue. It is a lower bound if the queue
 	// omits claims, and is 0 if the status is filtered by anything other than a person.
 	WaitingOutside int64 `json:"waiting_outside,omitempty"`
@@ -171,6 +177,8 @@ type StatusHolder struct {
 	JobID string `json:"job_id,omitempty"`
 	// JobName is the name in the job's record. Many jobs may share it, but only one claim can have it as its Name.
 	JobName string `json:"job_name,omitempty"`
+	// Leftover is set if the claim only keeps something from use. User is then "(dirty)", "(failed)" or "(resting)".
+	Leftover bool `json:"leftover,omitempty"`
 }
 
 // GPUUsage is the latest measurement of a GPU.

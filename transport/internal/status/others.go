@@ -58,6 +58,9 @@ func (b *builder) hostOfOther(c tree.Consumer) (host tree.Provider, selected boo
 		if !selected {
 			host = b.hosts.hostOf(a.Provider)
 			selected = b.selects(a.Provider, host)
+			if countClasses(host) == 0 && b.isLoose(a.Provider, a.Class) { // a board's name says more than that of its lab
+				host = a.Provider
+			}
 		}
 	}
 	return host, selected

@@ -11,6 +11,8 @@
 //     known. The same holds while the job's token is rejected, or its user may not change the claim.
 //   - A pool is a provider with the trait MISC_SHARES_VIA_AGGREGATE, or one that stands alone and has only custom
 //     classes.
+//   - A class of things has a row of counts if it is cleaned or rests anywhere, or if it is a custom class that some
+//     provider has outside machines and pools.
 //   - "Without a GPU" lists up to 100 jobs that have only CPUs, memory or the like. With --mine or --user, it also
 //     lists such timed claims.
 //   - The queue lists the next 50 claims to start, and all of the caller's. With a HOST, it lists only those that may

@@ -37,13 +37,14 @@ func format(status *wire.Status, filter client.StatusFilter, l layout) string {
 	}
 	s := screen{status, filter, l}
 	gpus := s.gpus()
-	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) {
+	if len(s.Hosts) == 0 && (len(s.Pools) == 0 || s.filter.Free) && len(s.Things) == 0 {
 		gpus = s.emptyMessage() + "\n"
 	}
 	join := func(sections ...string) string {
 		return strings.Join(slices.DeleteFunc(sections, func(text string) bool { return text == "" }), "\n")
 	}
-	return fitLines(join(gpus, s.summary(), s.others(), s.unclaimed(), s.countedPools(), s.numberedPools(), s.omittedPools()), join(s.waiting()+s.waitingOutside(), s.notes()), l.height)
+	resources := join(gpus, s.summary(), s.things(), s.others(), s.unclaimed(), s.countedPools(), s.numberedPools(), s.omittedPools())
+	return fitLines(resources, join(s.waiting()+s.waitingOutside(), s.notes()), l.height)
 }
 
 func (s screen) emptyMessage() string {
@@ -198,6 +199,8 @@ func (s screen) holderCells(h *wire.StatusHolder, claimed bool) []string {
 	switch {
 	case !claimed:
 		ends = "no claim"
+	case h.Leftover && h.Until == nil:
+		ends = "when cleaned"
 	case h.GraceUntil != nil && h.GraceUntil.After(s.Now):
 		ends = "in " + duration(h.GraceUntil.Sub(s.Now)) + " (grace)"
 	case h.Until != nil && h.Until.After(s.Now):
@@ -241,6 +244,9 @@ func (s screen) claimHeader() []string {
 // claimCells returns the cells below claimHeader.
 func (s screen) claimCells(h *wire.StatusHolder, claimed bool) []string {
 	id := cmp.Or(h.JobID, jobid.Of(h.Consumer))
+	if h.Leftover { // no command takes its ID, and the UUIDs of leftovers can begin alike
+		id = ""
+	}
 	command := label(cmp.Or(jobid.JobName(h.Name, id), h.JobName), h.Command)
 	if h.PID != 0 && (!claimed || s.wide) {
 		command = strings.TrimSpace(fmt.Sprintf("%s (pid %d)", command, h.PID))

@@ -32,8 +32,9 @@ func NewStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [HOST...]",
 		Short: "Show who has which GPU and licence, and who waits",
-		Long: "Show each GPU with its user, command, end and load, then licences, addresses and other pools, then the\n" +
-			"claims that wait. HOST is a host, a rack or a pattern. A large farm gets a summary.\n\n" +
+		Long: "Show each GPU with its user, command, end and load, then how many boards and other things are free, dirty\n" +
+			"or resting, then licences, addresses and other pools, then the claims that wait.\n" +
+			"HOST is a host, a rack or a pattern. A large farm gets a summary.\n\n" +
 			"IN USE is what the host's agent last measured; an old measurement shows its age. \"treenode cancel\"\n" +
 			"and \"treenode claim extend\" take an ID. For the cluster's nodes, see \"treenode cluster status\".",
 		Example: "  treenode status\n  treenode status gpu-1 'a100-*'\n  treenode status --mine -o wide    # with the claims' UUIDs\n" +
