@@ -55,7 +55,11 @@ func printPresentHolders(ctx context.Context, s *session.Session, out io.Writer,
 			render.Linef(out, "%s of %s is free.", id, treeview.Printable(p.Name))
 		}
 		for _, c := range holders {
-			render.Linef(out, "%s of %s is held by %s.", id, treeview.Printable(p.Name), treeview.Printable(c.Label()))
+			state := c.Label()
+			if !c.IsLeftover() {
+				state = "held by " + state
+			}
+			render.Linef(out, "%s of %s is %s.", id, treeview.Printable(p.Name), treeview.Printable(state))
 		}
 	}
 	if pools.Next != "" {
