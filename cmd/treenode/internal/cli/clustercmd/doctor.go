@@ -36,8 +36,9 @@ func NewDoctor() *cobra.Command {
 			"unreachable, lag or have diverged, a majority that one more failure would end,\n" +
 			"wrong clocks, mixed versions, certificates that expire soon, names that differ\n" +
 			"only in case or spaces, missing or old automatic backups, a node that lacks\n" +
-			"the others' encryption, files that a node cannot reload, broken GPUs, Nova's\n" +
-			"hosts below another provider, and each node's failures in the last day.\n" +
+			"the others' encryption, files that a node cannot reload, broken GPUs, things\n" +
+			"that are not being cleaned, closed pools, Nova's hosts below another provider,\n" +
+			"its servers that have ids, and each node's failures in the last day.\n" +
 			"If this machine enforces claims, check that this is in effect.\n" +
 			"Check that a lack of memory does not kill this machine's submitted jobs first.\n" +
 			"It also works without a majority. With --data-dir, also check\n" +
