@@ -154,7 +154,7 @@ func shortfallText(m wire.Miss, l wire.Lack, c wire.Condition) string {
 		text := fmt.Sprintf("%d of %s missing%s, %d free", l.Missing, c.Detail, on, l.Free)
 		var held []string
 		for _, h := range l.Holders {
-			held = append(held, fmt.Sprintf("%d by %s", h.Amount, h.Label()))
+			held = append(held, fmt.Sprintf("%d %s", h.Amount, cmp.Or(h.State, "by "+h.Label())))
 		}
 		if held != nil {
 			text += "; held: " + strings.Join(held, ", ")
