@@ -1,6 +1,6 @@
 // What changes now, and what was.
 
-import { h, ago, amount, idList, link, number, plural, providerLink, table, update } from './dom.js';
+import { h, afterUseProject, ago, amount, idList, link, number, plural, providerLink, table, update } from './dom.js';
 import { ask, follow, ignore, pause } from './api.js';
 import { keep, keepCheckingNode } from './refresh.js';
 import { command } from './command.js';
@@ -87,6 +87,12 @@ function claimsOf(changes, over) {
   for (const v of over ? changes : []) {
     if (v.field === 'lease_seconds') why.set(v.consumer, `: its lease was not renewed for ${v.before} s`);
     if (v.field === 'until') why.set(v.consumer, ': its time limit was reached');
+  }
+  for (const v of changes) {
+    if (v.field !== 'type' || projects.get(v.consumer) !== afterUseProject) continue;
+    names.set(v.consumer, `a leftover (${v.after ?? v.before})`);
+    projects.delete(v.consumer);
+    if (why.has(v.consumer)) why.set(v.consumer, v.after ? '' : ': its rest has ended');
   }
   const claims = Map.groupBy(changes.filter((v) => v.kind === 'allocation'), (v) => `${v.consumer} ${v.provider}`);
   const ids = Map.groupBy(changes.filter((v) => v.kind === 'id'), inventoryOf);

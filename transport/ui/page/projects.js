@@ -1,6 +1,6 @@
 // Who has it: projects with what they hold, then the claims of one.
 
-import { h, address, ago, amount, amounts, ends, idList, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
+import { h, address, ago, amount, amounts, ends, idList, isLeftover, labelOf, link, number, personOf, plural, providerLink, table, update } from './dom.js';
 import { ask, Refused } from './api.js';
 import { isOnSide, namesIn, needs } from './conditions.js';
 import { keep } from './refresh.js';
@@ -77,7 +77,7 @@ export function holdings(consumers, projects = false) {
   const classes = commonest(sums), ending = consumers.some((c) => c.until || c.lease_seconds);
   return table(['Consumer', ...classes.map((c) => '>' + c), ...(projects ? ['Project'] : []), 'User', 'Type', 'Claimed', ...(ending ? ['Ends'] : [])], consumers.map((c, i) => [
     link('projects', { consumer: c.uuid }, labelOf(c, c.uuid) || c.uuid), ...classes.map((cls) => holding(c, cls, sums[i][cls])),
-    ...(projects ? [link('projects', { project: c.project }, c.project)] : []), personOf(c), c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
+    ...(projects ? [link('projects', { project: c.project }, c.project)] : []), isLeftover(c) ? '' : personOf(c), c.type, ago(c.created_at), ...(ending ? [ends(c)] : []),
   ]));
 }
 
@@ -112,7 +112,7 @@ async function one(place, name, signal) {
   update(place,
     h('p', { class: 'crumbs' }, link('projects', {}, 'all'), ' / ', link('projects', { project: c.project }, c.project), ' / ', labelOf(c, c.uuid) || c.uuid),
     h('h1', {}, c.name || 'Consumer', ' ', h('small', {}, h('code', {}, c.uuid))),
-    h('p', {}, `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
+    h('p', {}, isLeftover(c) ? `${c.type}, left ` : `${c.type} of user ${personOf(c)}, claimed `, ago(c.created_at), `, on ${plural(c.allocations.length, 'provider')}`, c.until || c.lease_seconds ? ['; it ends ', ends(c)] : ''),
     source && target ? h('p', {}, `It migrates from ${source} to ${target}.`) : null,
     table(['Provider', 'Holds', ...hasNeeds ? ['Needs'] : []], c.allocations.map((a, i) => [
       providerLink(names[i]), amounts(a.resources, a.ids), ...hasNeeds ? [lines[i].map((line) => h('div', {}, line))] : []])),

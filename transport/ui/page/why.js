@@ -59,7 +59,7 @@ function lackOf(lack, miss, c) {
 
 // heldOf tells who has what is missing, and since when.
 function heldOf({ holders = [], more_holders: more, holders_incomplete: incomplete }, c) {
-  return [...holders.map((o) => h('div', {}, link('projects', { consumer: o.consumer }, nameOf(o)), ` ${c.detail} ${amount(c.detail, o.amount)}`,
+  return [...holders.map((o) => h('div', {}, link('projects', { consumer: o.consumer }, o.state || nameOf(o)), ` ${c.detail} ${amount(c.detail, o.amount)}`,
     o.on?.length ? ` on ${o.on.slice(0, 3).join(', ')}${o.on.length > 3 ? ', …' : ''}` : '', o.since ? [', claimed ', ago(o.since)] : '')),
   more ? h('div', { class: 'hint' }, `and ${incomplete ? 'at least ' : ''}${plural(more, 'more consumer')}`) : ''];
 }
