@@ -700,3 +700,79 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: []
+  - name: TreenodePoolsClosed fires
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_pools_closed{job="treenode", instance="n1"}', values: '1x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="TreenodePoolsClosed"}', value: 1}
+  - name: TreenodePoolsClosed stays quiet
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_pools_closed{job="treenode", instance="n1"}', values: '1x20 0x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
+  - name: TreenodeThingsStayDirty fires without a cleaner
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_things_dirty_seconds{job="treenode", instance="n1", resource_class="CUSTOM_BOARD"}', values: '0+60x60'}
+      - {series: 'treenode_things{job="treenode", instance="n1", resource_class="CUSTOM_BOARD", state="cleaning"}', values: '0x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TreenodeThingsStayDirty"}', value: 1}
+  - name: TreenodeThingsStayDirty fires if the cleaners do not keep up
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_things_dirty_seconds{job="treenode", instance="n1", resource_class="CUSTOM_BOARD"}', values: '3000+60x60'}
+      - {series: 'treenode_things{job="treenode", instance="n1", resource_class="CUSTOM_BOARD", state="cleaning"}', values: '1x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TreenodeThingsStayDirty"}', value: 1}
+  - name: TreenodeThingsStayDirty stays quiet while cleaners work
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_things_dirty_seconds{job="treenode", instance="n1", resource_class="CUSTOM_BOARD"}', values: '0+60x60'}
+      - {series: 'treenode_things{job="treenode", instance="n1", resource_class="CUSTOM_BOARD", state="cleaning"}', values: '1x20 0 1x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 22m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples: []
+  - name: TreenodeCleaningsFail fires although each attempt takes long
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_things{job="treenode", instance="n1", resource_class="CUSTOM_BOARD", state="failed"}', values: '1 0x14 1 0x14 1 0x14 1 0x14'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="TreenodeCleaningsFail"}', value: 1}
+  - name: TreenodeCleaningsFail stays quiet after one failure
+    interval: 1m
+    input_series:
+      - {series: 'treenode_raft_has_leader{job="treenode", instance="n1"}', values: '1x60'}
+      - {series: 'treenode_things{job="treenode", instance="n1", resource_class="CUSTOM_BOARD", state="failed"}', values: '0x4 1x1 0x55'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: []

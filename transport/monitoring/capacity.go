@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/treenode/treenode/fsm/tree"
+	"github.com/treenode/treenode/transport/internal/status"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 const (
@@ -36,6 +38,7 @@ type classSums struct {
 
 	mu       sync.Mutex
 	sums     []classSum
+	things   []wire.ThingCount
 	revision uint64
 	asOf     time.Time     // when the sums last matched the state; zero before the first walk
 	took     time.Duration // of the last walk
@@ -69,12 +72,19 @@ func (c *classSums) get(s *tree.State) ([]classSum, time.Duration, bool) {
 	return c.sums, max(0, c.now().Sub(c.asOf)), !c.asOf.IsZero()
 }
 
-func (c *classSums) recompute(s *tree.State, asOf time.Time) {
-	start := time.Now()
-	sums := sumClasses(s)
+// lastThings returns the counts of things from the last walk.
+func (c *classSums) lastThings() []wire.ThingCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sums = sums
+	return c.things
+}
+
+func (c *classSums) recompute(s *tree.State, asOf time.Time) {
+	start := time.Now()
+	sums, things := sumClasses(s), status.Things(s)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sums, c.things = sums, things
 	c.revision = s.Revision()
 	c.asOf = asOf
 	c.took = time.Since(start)

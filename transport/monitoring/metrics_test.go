@@ -107,6 +107,23 @@ func stateWith(t *testing.T, ops ...tree.Op) *tree.State {
 	return s
 }
 
+// withDirtyBoard adds three boards, and leaves one dirty at the time 1.
+func withDirtyBoard(t *testing.T, s *tree.State) *tree.State {
+	t.Helper()
+	lab, test, boards := tree.UUID{7}, tree.UUID{8}, inventory("CUSTOM_BOARD", 3, 0, 1)
+	boards.AfterUse = "clean"
+	s, _, err := s.WithRules(tree.RulesNewest).Apply(1, tree.Txn{Ops: []tree.Op{
+		tree.CreateResourceClass{Class: boards.Class}, tree.CreateProvider{UUID: lab, Name: "lab"},
+		tree.SetInventories{Provider: tree.ByUUID(lab), Inventories: []tree.InventoryOf{boards}},
+		tree.Claim{Consumers: []tree.ConsumerClaim{{Consumer: test, Allocations: []tree.AllocationOf{{Provider: tree.ByUUID(lab), Class: boards.Class, Amount: 1}}}}},
+		tree.Release{Consumers: []tree.UUID{test}},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 func inventory(class string, total, reserved int64, ratio float64) tree.InventoryOf {
 	return tree.InventoryOf{Class: class, Inventory: tree.Inventory{
 		Total: total, Reserved: reserved, MinUnit: 1, MaxUnit: total, StepSize: 1, Ratio: tree.RatioOf(ratio),
@@ -121,6 +138,7 @@ func TestAllDocumentedSeriesExported(t *testing.T) {
 		tree.EndJob{Job: tree.JobSpec{ID: 1}, State: tree.JobFailed, ExitCode: 1},
 		tree.CreateProvider{UUID: tree.UUID{1}, Name: "a"},
 		tree.SetInventories{Provider: tree.Ref{Name: "a"}, Inventories: []tree.InventoryOf{inventory("VCPU", 10, 2, 2)}})
+	state = withDirtyBoard(t, state)
 	registry := prometheus.NewRegistry()
 	m, err := NewMetrics(registry, &fullSource{fakeSource{status: cluster.Status{State: "leader", LeaderID: "n1"}, view: &fsm.View{Index: 43, Tree: state}}})
 	if err != nil {
@@ -191,6 +209,7 @@ func TestAllDocumentedSeriesExported(t *testing.T) {
 		`treenode_snapshot_last_timestamp_seconds 1000`, `treenode_checkpoint_last_timestamp_seconds 2000`, `treenode_disk_free_bytes 7`,
 		`treenode_inventory_capacity{resource_class="VCPU"} 16`, `treenode_inventory_reserved{resource_class="VCPU"} 2`, `treenode_inventory_used{resource_class="VCPU"} 0`,
 		`treenode_certificate_expiry_timestamp_seconds{use="peer"} 8000`, `treenode_auth_failures_total{reason="forbidden"} 1`, `treenode_auth_failures_total{reason="unauthenticated"} 1`,
+		`treenode_things{resource_class="CUSTOM_BOARD",state="dirty"} 1`, `treenode_things{resource_class="CUSTOM_BOARD",state="free"} 2`, `treenode_pools_closed 0`,
 		`treenode_jobs_ended_total{state="failed"} 1`, `treenode_jobs_ended_total{state="lost"} 0`, `treenode_jobs_unfinished 2`,
 		`treenode_candidates_searches_total{outcome="steps"} 1`, `treenode_remembered_answers_max 524288`, `treenode_raft_state{state="leader"} 1`,
 	} {
