@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -128,5 +129,23 @@ func TestCheckAgainstCordonsIsFree(t *testing.T) {
 	got += testing.AllocsPerRun(100, func() { loseToCordons(&checked.Txn, s, claim) })
 	if gotSize != wantSize || got > want {
 		t.Errorf("got %d bytes and %v allocations, want %d and %v, as without the check", gotSize, got, wantSize, want)
+	}
+}
+
+// BenchmarkCheckAgainstCordons chooses, encodes and applies a claim. The older rules have no check.
+func BenchmarkCheckAgainstCordons(b *testing.B) {
+	for name, rules := range map[string]tree.Rules{"unchecked": tree.RulesSpaces, "checked": tree.RulesNewest} {
+		b.Run(name, func(b *testing.B) {
+			s, q := applied(b, twoHosts(b, rules), tree.CordonProvider{Provider: tree.ByName("b")}), askForCPU(1)
+			b.ReportAllocs()
+			for b.Loop() {
+				chosen, err := q.Evaluate(&fsm.View{Tree: s}, s, 2, 0, new(candidates.Chooser))
+				_, encodeErr := chosen.Command.Encode()
+				_, _, applyErr := s.Apply(2, chosen.Command.Txn, nil)
+				if err := errors.Join(err, encodeErr, applyErr); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
