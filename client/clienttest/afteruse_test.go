@@ -218,7 +218,7 @@ func TestMirrorFollowsLeftovers(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		mirror := client.NewMirrorOf(l.Client, client.MirrorOptions{Consumers: true})
+		mirror := client.NewMirrorOf(l.Client, client.MirrorOptions{Providers: true, Consumers: true})
 		go func() { _ = mirror.Run(ctx) }() // it ends with the context
 		synctest.Wait()
 		l.must(l.Claim(ctx, client.ConsumerClaim{UUID: tester, Allocations: []client.Allocation{
