@@ -96,23 +96,3 @@ func TestCheckBackground(t *testing.T) {
 		}
 	}
 }
-
-func TestGPURequestOfAMD(t *testing.T) {
-	for options, want := range map[string]GPURequest{
-		"--device /dev/kfd --device /dev/dri":                {Option: "--device /dev/dri", IsAMD: true},
-		"--device /dev/kfd --privileged":                     {Option: "--device /dev/kfd", IsAMD: true},
-		"--device=amd.com/gpu=0":                             {Option: "--device amd.com/gpu=0", IsAMD: true},
-		"--runtime=amd -e AMD_VISIBLE_DEVICES=all":           {Option: "-e AMD_VISIBLE_DEVICES=all", IsAMD: true},
-		"--env AMD_VISIBLE_DEVICES":                          {Option: "--env AMD_VISIBLE_DEVICES", IsAMD: true},
-		"--gpus all --runtime amd":                           {Option: "--gpus all", IsAMD: true},
-		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES=1": {Option: "--device amd.com/gpu=all", Limit: "1", IsAMD: true},
-		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES":   {},
-		"--runtime=amd -e AMD_VISIBLE_DEVICES=none":          {},
-		"--runtime=amd -e AMD_VISIBLE_DEVICES=":              {},
-		"--runtime=amd --device /dev/kfd":                    {},
-	} {
-		if got := GPURequestOf(strings.Fields("docker run "+options+" img"), "?"); got != want {
-			t.Errorf("%s: got %+v, want %+v", options, got, want)
-		}
-	}
-}

@@ -54,7 +54,7 @@ func (i *Image) Key() string {
 
 // image returns the image of a command that runs with the given environment.
 func (c *Command) image(env []string) *Image {
-	image := &Image{Name: c.operands[0], Options: c.docker[1:], NoPull: c.options.last("--pull").value == "never"}
+	image := &Image{Name: c.operands[0], Options: c.docker[1:], NoPull: c.options.Last("--pull").Value == "never"}
 	for _, name := range daemonVariables {
 		if value := process.Getenv(env, name); value != "" {
 			image.Env = append(image.Env, name+"="+value)

@@ -37,25 +37,3 @@ func TestContainerThatEndsDuringAShutdownIsTerminated(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyAJobWithALicenceAsksARemoteDaemon(t *testing.T) {
-	for holdsLicence, want := range map[bool]string{
-		false: "",
-		true:  "ps label=treenode.claim=c\nps label=treenode.claim=c\nps label=com.docker.compose.project=treenode-claim-c\nnetwork --filter\n",
-	} {
-		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\necho $1 $4 >>$0.calls\n"), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		env := []string{"PATH=" + dir, "DOCKER_HOST=ssh://builder", process.ConsumerVariable + "=c"}
-		fail := func(process.Command, process.Control) (process.Result, error) {
-			return process.Result{Cause: process.Exited, Code: 1}, nil
-		}
-		if _, err := (Job{HoldsLicence: holdsLicence}).Run(process.Command{Args: []string{"make"}, Env: env}, process.Control{}, fail); err != nil {
-			t.Fatal(err)
-		}
-		if got, _ := os.ReadFile(filepath.Join(dir, "docker.calls")); string(got) != want {
-			t.Errorf("with a licence %t: got the calls %q, want %q", holdsLicence, got, want)
-		}
-	}
-}

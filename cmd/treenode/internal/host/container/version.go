@@ -49,7 +49,7 @@ type Versions map[string]Version
 // Image returns the image of a command that is submitted on this machine, with the given environment.
 func (known Versions) Image(ctx context.Context, c *Command, env []string) *Image {
 	image := c.image(env)
-	if c.options.last("--pull").value == "always" { // every machine gets the registry's version
+	if c.options.Last("--pull").Value == "always" { // every machine gets the registry's version
 		return image
 	}
 	key := image.Key()

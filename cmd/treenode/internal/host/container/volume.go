@@ -18,13 +18,13 @@ type volume struct{ source, target string }
 // volumes returns the bind mounts of -v and --mount. Named volumes belong to the daemon, and are left out.
 func (c *Command) volumes() (volumes []volume) {
 	for _, o := range c.options {
-		switch o.name {
+		switch o.Name {
 		case "-v", "--volume":
-			if parts := strings.Split(o.value, ":"); len(parts) > 1 && strings.IndexAny(parts[0], "/.") == 0 {
+			if parts := strings.Split(o.Value, ":"); len(parts) > 1 && strings.IndexAny(parts[0], "/.") == 0 {
 				volumes = append(volumes, volume{parts[0], parts[1]})
 			}
 		case "--mount":
-			fields, _ := csv.NewReader(strings.NewReader(o.value)).Read() // docker rejects an invalid value
+			fields, _ := csv.NewReader(strings.NewReader(o.Value)).Read() // docker rejects an invalid value
 			values := map[string]string{}
 			for _, field := range fields {
 				key, value, _ := strings.Cut(field, "=")
@@ -41,7 +41,7 @@ func (c *Command) volumes() (volumes []volume) {
 // HostPath returns the path on this machine of a file in the container, or "" if the file is not known to be in a volume.
 func (c *Command) HostPath(path string) (found string) {
 	if !filepath.IsAbs(path) {
-		path = filepath.Join(c.options.last("-w", "--workdir").value, path)
+		path = filepath.Join(c.options.Last("-w", "--workdir").Value, path)
 	}
 	for _, v := range c.volumes() {
 		if name, err := filepath.Rel(v.target, path); err == nil && filepath.IsLocal(name) {

@@ -8,8 +8,6 @@ import (
 )
 
 const (
-	// defaultPath is searched if PATH is not set.
-	defaultPath = "/usr/local/bin:/usr/bin:/bin"
 	// scriptProbeBytes is how much of a file is read to tell a script from a foreign binary.
 	scriptProbeBytes = 80
 )
@@ -68,7 +66,7 @@ func LookPath(name string, env []string) (path string, found bool) {
 	if bytes.ContainsRune([]byte(name), '/') {
 		return name, true
 	}
-	dirs := []byte(defaultPath)
+	dirs := []byte(DefaultPath)
 	for _, setting := range env {
 		if value, ok := bytes.CutPrefix([]byte(setting), []byte("PATH=")); ok {
 			dirs = value

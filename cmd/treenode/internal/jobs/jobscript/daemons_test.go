@@ -59,19 +59,21 @@ func TestDaemonWarning(t *testing.T) {
 	const label = ` --label "treenode.claim=$TREENODE_CONSUMER" `
 	const recipe = `--gpus "\"device=$NVIDIA_VISIBLE_DEVICES\""` + label
 	for script, want := range map[string][]string{
-		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log":    dockerWarning,
-		"if [ $SLURM_JOB_ID ]; then a; else docker run x; fi":      dockerWarning,
-		"f() { podman run x; }; if true; then f; fi":               dockerWarning,
-		`engine="sudo docker"; id=$($engine run -d x)`:             dockerWarning,
-		"docker run --gpus all" + label + "x":                      dockerWarning,
-		"docker run " + recipe + "x":                               nil,
-		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`:    nil,
-		"docker run -d --name c " + recipe + "x; docker exec c a":  nil,
-		"docker run -d --name c " + recipe + "x; docker exec d a":  dockerWarning,
-		"docker run -d " + recipe + "x; docker exec $(id) a":       {`warning: the work of "docker exec" ends with this job only if its container has the job's label`},
-		`docker compose -p "treenode-claim-$TREENODE_CONSUMER" up`: {`warning: treenode does not read Compose's files. If a service uses GPUs, give it only those of $NVIDIA_VISIBLE_DEVICES`},
-		"docker run --gpus all x treenode run -- train":            nil,
-		"unused() { docker run x; }; sudo bash job.sh":             nil,
+		"# train\necho \"a\"\ndocker run \\\n --rm x | tee log":   dockerWarning,
+		"if [ $SLURM_JOB_ID ]; then a; else docker run x; fi":     dockerWarning,
+		"f() { podman run x; }; if true; then f; fi":              dockerWarning,
+		`engine="sudo docker"; id=$($engine run -d x)`:            dockerWarning,
+		"docker run --gpus all" + label + "x":                     dockerWarning,
+		"docker run " + recipe + "x":                              nil,
+		"o=(--rm); o+=(" + recipe + `); docker run "${o[@]}" x`:   nil,
+		"docker run -d --name c " + recipe + "x; docker exec c a": nil,
+		"docker run " + recipe + "x; docker run y":                dockerWarning,
+		"docker exec d a": dockerWarning,
+		`docker compose -p "treenode-claim-$TREENODE_CONSUMER" up`:      composeWarning,
+		`docker compose -p "tn-$TREENODE_JOB_ID" up`:                    composeWarning,
+		`docker compose -p "tn-$TREENODE_JOB_ID" up; docker compose up`: dockerWarning,
+		"docker run --gpus all x treenode run -- train":                 nil,
+		"unused() { docker run x; }; sudo bash job.sh":                  nil,
 	} {
 		inHome(t, map[string]string{"job.sh": script})
 		check([]string{"bash", "job.sh", script}, want)
@@ -86,4 +88,34 @@ func TestDaemonWarning(t *testing.T) {
 		t.Fatal(err)
 	}
 	check([]string{"tmux", "new"}, nil)
+}
+
+func TestWrapperLeavesOnlyWarningsOfGPUs(t *testing.T) {
+	for script, want := range map[string][]string{"docker run x": nil, "docker run --gpus all x": outsideWarning, "docker compose up": composeWarning} {
+		daemons := Check(Job{Args: []string{"sh", "-c", script}}).Daemons
+		daemons.IsWrapped = true
+		if got := daemons.Warning(); !slices.Equal(got, want) {
+			t.Errorf("%s: got the warning %q, want %q", script, got, want)
+		}
+	}
+}
+
+func TestGPURequestOfAMD(t *testing.T) {
+	for options, want := range map[string]gpuRequest{
+		"--device /dev/kfd --device /dev/dri":                {Option: "--device /dev/dri", IsAMD: true},
+		"--device /dev/kfd --privileged":                     {Option: "--device /dev/kfd", IsAMD: true},
+		"--device=amd.com/gpu=0":                             {Option: "--device amd.com/gpu=0", IsAMD: true},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=all":           {Option: "-e AMD_VISIBLE_DEVICES=all", IsAMD: true},
+		"--env AMD_VISIBLE_DEVICES":                          {Option: "--env AMD_VISIBLE_DEVICES", IsAMD: true},
+		"--gpus all --runtime amd":                           {Option: "--gpus all", IsAMD: true},
+		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES=1": {Option: "--device amd.com/gpu=all", Limit: "1", IsAMD: true},
+		"--device amd.com/gpu=all -e ROCR_VISIBLE_DEVICES":   {},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=none":          {},
+		"--runtime=amd -e AMD_VISIBLE_DEVICES=":              {},
+		"--runtime=amd --device /dev/kfd":                    {},
+	} {
+		if got := gpuRequestOf(strings.Fields("docker run " + options + " img")); got != want {
+			t.Errorf("%s: got %+v, want %+v", options, got, want)
+		}
+	}
 }

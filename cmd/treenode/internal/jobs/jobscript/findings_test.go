@@ -227,12 +227,12 @@ func TestReportOfASweepHasTheFindingsOfAllJobs(t *testing.T) {
 	first := errors.New("first")
 	var got Report
 	got.Add(Report{Warnings: []string{"a"}, Paths: []Path{{Path: "/a"}}})
-	containers := Check(Job{Args: []string{"docker", "run", "x"}}).Daemons.Containers
-	got.Add(Report{Refusal: first, Warnings: []string{"a", "b", "c"}, IndexNames: []string{"i"}, Daemons: Daemons{Containers: containers}})
+	containers := Check(Job{Args: []string{"sudo", "docker", "run", "x"}}).Daemons
+	got.Add(Report{Refusal: first, Warnings: []string{"a", "b", "c"}, IndexNames: []string{"i"}, Daemons: containers})
 	got.Add(Report{Refusal: errors.New("second"), Paths: []Path{{Path: "/b"}}})
 	want := Report{
 		Refusal: first, Warnings: []string{"a", "b", "c"}, IndexNames: []string{"i"},
-		Paths: []Path{{Path: "/a"}, {Path: "/b"}}, Daemons: Daemons{Containers: containers},
+		Paths: []Path{{Path: "/a"}, {Path: "/b"}}, Daemons: containers,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -35,6 +35,7 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			"docker run --rm --gpus all x", "sudo docker run --gpus=1 x", `docker run --gpus '"device=0"' x`, "podman run --device nvidia.com/gpu=all x",
 			"docker run --runtime=nvidia x", "nvidia-docker run x", "docker run --gpus all -e CVD=0 x", "docker run --device /dev/kfd --device /dev/dri x",
 			`o="--gpus all"; docker run $o x`, `docker run -e A="a b" --gpus all x`, "docker run --rm $(options) --gpus all x",
+			"apptainer exec --nv --cleanenv a.sif train", "singularity run -C --nv docker://x", "timeout 1h /opt/bin/apptainer exec --compat --nv a.sif train",
 		},
 		"warning: changes": {
 			"while getopts g: o; do case $o in g) export CVD=$OPTARG;; esac; done", "command -v sbatch || export CVD=0", "saved=$CVD; unset CVD",
@@ -52,6 +53,8 @@ func TestShellScriptThatSelectsGPUs(t *testing.T) {
 			`docker run --gpus "\"device=$NVIDIA_VISIBLE_DEVICES\"" x`, "docker run --gpus all -e CVD x", "docker run --gpus all -e CVD=$CVD x", "docker run x train --gpus 1",
 			"docker run --gpus all x treenode run -- train", "docker run --gpus all x nvidia-smi", "docker -H ssh://other run --gpus all x",
 			"docker run --runtime nvidia -e NVIDIA_VISIBLE_DEVICES x", "docker run $(image) --gpus 1", "CVD=0 nvidia-smi",
+			"apptainer exec --nv a.sif train -e 1", "apptainer exec -e a.sif train", "apptainer exec --nv -e --env CVD=$CVD a.sif train",
+			`export APPTAINERENV_CVD="$CVD"; apptainer exec --nv -e a.sif train`,
 			`debug=0; if [ $debug -eq 1 ]; then export CVD=0; fi`, `[[ $# -gt 0 ]] && export CVD=0`,
 			"(( DEBUG )) && set -x; if (( DEBUG )); then export CVD=0; fi", "(( $GIVEN > 3 )) && export CVD=0", "CVD=0 echo start",
 			"own=(${CVD//,/ }); for i in $(seq 0 1); do CVD=${own[$((i % 2))]} a; g=$(echo $CVD | cut -d, -f$i); CVD=$g a; done",

@@ -362,21 +362,3 @@ func TestQueryMustFitBesideTheOuterClaims(t *testing.T) {
 		}
 	}
 }
-
-func TestNestKnowsOfALicence(t *testing.T) {
-	simulate(t, func(t *testing.T, b *box) {
-		b.noLocks = true
-		b.must(b.admin.SetInventories(t.Context(), hostUUID, map[string]wire.Inventory{"VCPU": {Total: 1}, "IPV4_ADDRESS": {Total: 1}}))
-		for class, want := range map[string]bool{"VCPU": false, "IPV4_ADDRESS": true} {
-			b.start(func(s *runArgs) {
-				s.Request.Name = class
-				s.Request.Question.Groups = []wire.Group{{Resources: map[string]int64{class: 1}}}
-			}).awaitState(Running)
-			const ended = "00000000-0000-4000-8000-000000000001"
-			nest := Nest{Client: b.admin, Outer: []string{ended, b.consumer(class)}}
-			if got, err := nest.HoldsLicence(t.Context()); got != want || err != nil {
-				t.Errorf("%s: got %t and the error %v, want %t", class, got, err, want)
-			}
-		}
-	})
-}

@@ -22,12 +22,8 @@ import (
 
 // This file finds out whether a machine has the programs of a job.
 
-const (
-	// defaultSearchPath is searched if PATH is not set, as in package process.
-	defaultSearchPath = "/usr/local/bin:/usr/bin:/bin"
-	// maxShebangBytes is how much of a script's first line Linux reads.
-	maxShebangBytes = 256
-)
+// maxShebangBytes is how much of a script's first line Linux reads.
+const maxShebangBytes = 256
 
 // Needs are the programs without which a job cannot start.
 type Needs struct {
@@ -41,6 +37,8 @@ type Needs struct {
 	Due bool `json:"Due,omitempty"`
 	// Image is set if the command is a "docker run" whose container is part of the job.
 	Image *container.Image `json:"Image,omitempty"`
+	// Wrapper is set if the job's machine must see its calls of docker; see container.Job.Wraps.
+	Wrapper bool `json:"Wrapper,omitempty"`
 }
 
 // Program is a program that a machine must have.
@@ -138,7 +136,7 @@ func searchPath(env []string) string {
 			return value
 		}
 	}
-	return defaultSearchPath
+	return process.DefaultPath
 }
 
 // Find returns the absolute path of the executable file that a job would run for a name. The error is

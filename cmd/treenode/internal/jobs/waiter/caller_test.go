@@ -18,3 +18,12 @@ func TestFirstOrderHasTheFormatOfTheWholeSubmission(t *testing.T) {
 		}
 	}
 }
+
+// A waiter of an earlier release would drop the need, and start the job without a wrapper.
+func TestOrderWithAWrapperHasItsOwnFormat(t *testing.T) {
+	o := &Order{Requeue: 1}
+	o.Job.Needs.Wrapper = true
+	if o.Format = o.formatFrom(sharingFormat); o.Format != wrapperFormat || !o.hasKnownFormat() {
+		t.Errorf("got the format %d, want %d as a known one", o.Format, wrapperFormat)
+	}
+}

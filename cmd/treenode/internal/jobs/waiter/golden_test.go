@@ -20,7 +20,7 @@ func TestEndedOrderKeepsEveryFieldButSecrets(t *testing.T) {
 	d.retire(Order{Description: want})
 	want.Job.Env, want.Request.Ticket = nil, ""
 	got := d.find(want.Job.ID)
-	if got == nil || !reflect.DeepEqual(got.Description, want) || got.Format != featureFormat {
-		t.Errorf("got %+v\nwant %+v in format %d", got, want, featureFormat)
+	if got == nil || !reflect.DeepEqual(got.Description, want) || got.Format != wrapperFormat {
+		t.Errorf("got %+v\nwant %+v in format %d", got, want, wrapperFormat)
 	}
 }
