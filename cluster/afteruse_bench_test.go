@@ -13,13 +13,13 @@ import (
 	"github.com/treenode/treenode/internal/idset"
 )
 
-// BenchmarkReleaseWithRest measures durable releases of one address on three nodes in one process, by 64 callers. The pool
+// BenchmarkReleaseWithRest measures durable releases of one address on one node, by 64 callers. The pool
 // has a rest or none, and as many earlier releases as the name says, whose addresses are resting if it has one.
 func BenchmarkReleaseWithRest(b *testing.B) {
 	for _, earlier := range []int{1000, 100_000} {
 		for _, afterUse := range []string{"", "1d"} {
 			b.Run(fmt.Sprintf("earlier=%d/rest=%t", earlier, afterUse != ""), func(b *testing.B) {
-				leader := benchCluster(b)[0]
+				leader := leaderOf(b, start(b, 1, nil))
 				ranges, err := idset.ParseRanges("10.0.0.0/8")
 				if err != nil {
 					b.Fatal(err)
