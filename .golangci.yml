@@ -111,11 +111,14 @@ linters:
 formatters:
   enable:
     - gofmt
-    - goimports
+    # goimports would start a process for each file, and fail on a busy machine if that takes too long.
+    - gci
   settings:
-    goimports:
-      local-prefixes:
-        - github.com/treenode/treenode
+    gci:
+      sections:
+        - standard
+        - default
+        - prefix(github.com/treenode/treenode)
 
 issues:
   # All of them, every time.

@@ -47,7 +47,7 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		"BIN/docker run x":                    true,
 		"BIN/docker-compose up":               true,
 		"export PATH=BIN:$PATH; docker run x": true,
-		"PATH=$(pwd)/bin:BIN docker run x":        true,
+		"PATH=$(pwd)/bin:BIN docker run x":    true,
 		"env PATH=BIN docker run x":           true,
 		"env -i docker run x":                 true,
 
