@@ -29,6 +29,9 @@ const (
 	addressRest      = 3 * time.Second
 )
 
+// spareBoard is cordoned until the restore, so that the backup of a busy lab has something free.
+const spareBoard = "machine-0-board-0"
+
 // userTypes are the types of the users' claims. A type is free text, so that of a leftover must make no difference.
 var userTypes = []string{"JOB", tree.TypeResting, tree.TypeDirty}
 
@@ -97,7 +100,7 @@ func (r *labRun) play() {
 		return
 	}
 	r.releaseUses(random)
-	r.mustChange(random, tree.OpenPools{})
+	r.mustChange(random, tree.OpenPools{}, tree.UncordonProvider{Provider: tree.ByName(spareBoard)})
 	r.amidFaults(r.clients()...)
 	r.freeAll(random)
 	ledger := newLedger(r.workload)
@@ -127,7 +130,7 @@ func (r *labRun) createLab(random *rand.Rand) {
 				tree.SetInventories{Provider: tree.ByName(board), Inventories: cleaned(boardClass, total(1))})
 		}
 	}
-	r.mustChange(random, ops...)
+	r.mustChange(random, append(ops, tree.CordonProvider{Provider: tree.ByName(spareBoard)})...)
 }
 
 // restingPool returns the operation that gives a pool the addresses from first up to, but without, end.
