@@ -38,10 +38,25 @@ var sharedFlags = []struct{ name, command string }{
 
 // flagsAsIn maps a command to a similar one, whose section describes the flags that both have, except for the main flags.
 var flagsAsIn = map[string]string{
-	"treenode fit":    "find",
-	"treenode run":    "claim new",
-	"treenode submit": "run",
-	"treenode why":    "find",
+	"treenode bench":         "connection",
+	"treenode claim add":     "find",
+	"treenode claim move":    "find",
+	"treenode claim replace": "claim new",
+	"treenode fit":           "find",
+	"treenode health":        "connection",
+	"treenode init":          "join",
+	"treenode limit remove":  "limit set",
+	"treenode recover":       "restore",
+	"treenode run":           "claim new",
+	"treenode submit":        "run",
+	"treenode why":           "find",
+}
+
+// textAsIn maps a command to a similar one, whose section has the paragraphs that both share. For other commands,
+// that is the parent.
+var textAsIn = map[string]string{
+	"treenode diff": "apply",
+	"treenode why":  "find",
 }
 
 // TestCommandReference checks that docs/reference/commands.md matches the help texts. With -update, it writes the page.
@@ -135,7 +150,7 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, heading string) {
 		fmt.Fprintf(b, "`%s`\n\n", cmd.UseLine())
 	}
 	if cmd.Long != "" {
-		b.WriteString(markdownText(cmd.Long))
+		writeDescription(b, cmd)
 	} else {
 		b.WriteString(markdownText(cmd.Short + "."))
 	}
@@ -154,6 +169,23 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, heading string) {
 	}
 	writeFlags(b, cmd)
 }
+
+// writeDescription writes cmd's long text, with a link in place of the paragraphs that another section has.
+func writeDescription(b *strings.Builder, cmd *cobra.Command) {
+	other := cmd.Parent()
+	if name := textAsIn[cmd.CommandPath()]; name != "" {
+		other = lookupCommand(cmd.Root(), name)
+	}
+	shared := paragraphsOf(other.Long)
+	all := paragraphsOf(cmd.Long)
+	own := slices.DeleteFunc(slices.Clone(all), func(p string) bool { return other.HasParent() && slices.Contains(shared, p) })
+	b.WriteString(markdownText(strings.Join(own, "\n\n")))
+	if len(own) < len(all) {
+		fmt.Fprintf(b, "The syntax is as for [`%s`](#%s).\n\n", other.Name(), strings.ReplaceAll(other.CommandPath(), " ", "-"))
+	}
+}
+
+func paragraphsOf(help string) []string { return strings.Split(strings.TrimSpace(help), "\n\n") }
 
 // writeFlags writes a table for each group of cmd's flags.
 func writeFlags(b *strings.Builder, cmd *cobra.Command) {
@@ -212,13 +244,18 @@ func describedAt(cmd *cobra.Command, f *pflag.Flag) string {
 	return anchor
 }
 
-// lookupFlag returns a flag of a command such as "claim new", or nil if there is none.
-func lookupFlag(root *cobra.Command, command, name string) *pflag.Flag {
+// lookupCommand returns a command such as "claim new", which must exist.
+func lookupCommand(root *cobra.Command, command string) *cobra.Command {
 	cmd, _, err := root.Find(strings.Fields(command))
 	if err != nil {
-		return nil
+		panic(err)
 	}
-	return cmd.Flag(name)
+	return cmd
+}
+
+// lookupFlag returns a flag of a command, or nil if there is none.
+func lookupFlag(root *cobra.Command, command, name string) *pflag.Flag {
+	return lookupCommand(root, command).Flag(name)
 }
 
 func writeFlagTable(b *strings.Builder, title string, flags []*pflag.Flag) {
@@ -239,7 +276,7 @@ func writeFlagTable(b *strings.Builder, title string, flags []*pflag.Flag) {
 // markdownText converts a help text. Indented lines become code blocks.
 func markdownText(help string) string {
 	var b strings.Builder
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(help), "\n\n") {
+	for _, paragraph := range paragraphsOf(help) {
 		inCode := strings.HasPrefix(paragraph, " ")
 		for line := range strings.SplitSeq(paragraph, "\n") {
 			if indented := strings.HasPrefix(line, " "); indented != inCode {
