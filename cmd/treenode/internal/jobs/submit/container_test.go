@@ -15,15 +15,15 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 	asking := func(class string) wire.Question {
 		return wire.Question{Groups: []wire.Group{{Resources: map[string]int64{"VCPU": 1, class: 1}}}}
 	}
-	licence := asking("CUSTOM_LICENCE")
+	licence, bin := asking("CUSTOM_LICENCE"), t.TempDir()
+	path := bin
 	check := func(q wire.Question, isRefused bool, args ...string) {
 		t.Helper()
-		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder", "TREENODE_CONSUMER=outer", "PATH=/bin"}})
+		report := jobscript.Check(jobscript.Job{Args: args, Env: []string{"DOCKER_HOST=ssh://builder", "TREENODE_CONSUMER=outer", "PATH=" + path}})
 		if err := CheckStoppable(q, args, report.Daemons, false); (err != nil) != isRefused {
 			t.Errorf("%q with %+v: got the refusal %v, want one: %t", args, q, err, isRefused)
 		}
 	}
-	bin := t.TempDir()
 	if err := os.WriteFile(bin+"/docker", nil, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -59,11 +59,15 @@ func TestContainerThatCouldOutliveALicenceIsRefused(t *testing.T) {
 		`BIN/docker compose -p "tn-${TREENODE_JOB_ID}" up`:                           false,
 		"BIN/docker run" + label + "x; BIN/docker run y":                             true,
 		"BIN/docker run" + label + "x; BIN/docker start c":                           true,
+		"BIN/docker run" + label + "x; BIN/docker compose -p shared up":              true,
 		"BIN/docker -H ssh://other run" + label + "x":                                true,
 		"DOCKER_CONTEXT=other BIN/docker run" + label + "x":                          true,
 	} {
 		check(licence, isRefused, "bash", "-c", strings.ReplaceAll(script, "BIN", bin))
 	}
+	path = t.TempDir() // a program that is missing at the job's start gets no wrapper
+	check(licence, true, "bash", "-c", "PATH=$PATH:"+bin+"; docker run x")
+	check(licence, false, "bash", "-c", "docker run x")
 	check(licence, false, "docker", "run", "x")
 	check(licence, true, "sudo", "docker", "run", "x")
 	check(asking("PGPU"), false, "sudo", "docker", "run", "x")
