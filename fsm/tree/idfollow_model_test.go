@@ -200,3 +200,45 @@ func TestFollowingIDsMatchModel(t *testing.T) {
 		}
 	}
 }
+
+// Between the operations of a split, claims lack their ids. Whatever the other operations do to them and to their providers,
+// the transaction is rejected or leaves a consistent state.
+func TestAnyOperationsBesideASplit(t *testing.T) {
+	random := rand.New(rand.NewPCG(testseed.Get(t), 0))
+	s := mustApply(t, twoRacks(t), withAfterUse("net", "100-199", "5m"), withIDs("rack0", "10.0.0.0/24"),
+		claimOp(1, alloc("host0", "VCPU", 1), on("net", 2, "100", "150")), claimOp(2, on("net", 1, "151")), lease(2, 30),
+		claimOp(3, on("net", 2, "102", "152")), claimOp(4, alloc("host1", "VCPU", 1), on("net", 1, "153")), lease(4, 30),
+		claimOp(5, on("net", 1, "154"), on("rack0", 1)))
+	s = mustApply(t, s, Release{[]UUID{testUUID(3)}}, EndHolds{[]EndedHold{{testUUID(4), s.Revision()}}})
+	others := []Op{
+		withIDs("rack0", ""), withIDs("site", "10.0.0.0/24"), withAfterUse("net", "100-199", "5m"), withAfterUse("low", "100-149", "clean"),
+		setInventories("host0"), moveBelow("host0", "rack1"), moveBelow("net", "rack0"), create(530, "again", ""), Resume{testUUID(4)},
+		CordonProvider{Provider: ByName("net")}, claimOp(3, on("net", 1, "102")), claimOp(6, on("net", 1)), claimOp(6, on("high", 1)),
+	}
+	for _, name := range []string{"net", "high", "host0", "host1", "rack0"} {
+		others = append(others, RemoveProvider{Provider: ByName(name), Subtree: true})
+	}
+	for c := range s.Consumers(UUID{}) {
+		one := []UUID{c.UUID()}
+		moved := []ConsumerClaim{{Consumer: c.UUID(), Project: "project", User: "user", Allocations: []AllocationOf{on("high", 1)}}}
+		others = append(others, Release{one}, ReleaseClean{one}, SetHold{Consumer: c.UUID(), Lease: 60}, Claim{moved}, Reshape{Consumers: moved})
+	}
+	accepted := 0
+	for range 3000 {
+		ops := []Op{withAfterUse("net", "100-149", "5m"), withAfterUse("high", "150-199", "5m")}
+		for range 1 + random.IntN(3) {
+			ops = slices.Insert(ops, random.IntN(len(ops)+1), others[random.IntN(len(others))])
+		}
+		next, _, err := s.Apply(now, Txn{Ops: ops}, nil)
+		if err != nil {
+			continue
+		}
+		accepted++
+		if err := next.Check(); err != nil {
+			t.Fatalf("after %+v: %v", ops, err)
+		}
+	}
+	if accepted < 100 {
+		t.Errorf("got %d accepted transactions, want at least 100", accepted)
+	}
+}
