@@ -68,8 +68,8 @@ func followMutations() []mutation {
 			bug:  "a number without a space follows to a pool of another lab",
 			edits: []edit{{
 				file: "fsm/tree/idheir.go",
-				old:  "\t\tfor _, l := range m.placeOf(m.before, old.number).accepts {\n\t\t\tfor _, g := range m.gains[gainKey{class, l}] {\n",
-				new:  "\t\tfor key, gains := range m.gains {\n\t\t\tfor _, g := range gains {\n\t\t\t\tif key.class != class {\n\t\t\t\t\tbreak\n\t\t\t\t}\n",
+				old:  "\t\tfor _, l := range links {\n\t\t\tfor _, g := range m.gains[gainKey{class, l}] {\n",
+				new:  "\t\t_ = links\n\t\tfor key, gains := range m.gains {\n\t\t\tfor _, g := range gains {\n\t\t\t\tif key.class != class {\n\t\t\t\t\tbreak\n\t\t\t\t}\n",
 			}},
 			whyNoFaults: noPoolChanges,
 			test:        cases,
