@@ -101,7 +101,7 @@ func apply(ctx context.Context, s *session.Session, a applyFlags) error {
 	if s.Format == "table" {
 		result.Created = nil // the changes already list them by name
 	}
-	if err := s.ShowResult(result, err); err != nil {
+	if err := showResult(ctx, s, result, err); err != nil {
 		return err
 	}
 	f.notes = append(f.unmarked, f.notes...)
@@ -118,7 +118,7 @@ func diff(ctx context.Context, s *session.Session, a applyFlags) error {
 	}
 	result, err := p.check(f.withNameCheck(ctx), s)
 	f.freeProviders()
-	if err := s.ShowResult(result, err); err != nil {
+	if err := showResult(ctx, s, result, err); err != nil {
 		return err
 	}
 	if err := printKept(s, f); err != nil {
@@ -128,6 +128,14 @@ func diff(ctx context.Context, s *session.Session, a applyFlags) error {
 		return &cmdutil.CodeError{Code: cmdutil.ExitFailure, Err: fmt.Errorf("%s differs from the cluster", fileName(strings.Join(a.paths, ", ")))}
 	}
 	return nil
+}
+
+// showResult is like Session.ShowResult, but names the claims whose ids follow their range.
+func showResult(ctx context.Context, s *session.Session, result wire.Result, err error) error {
+	if s.Format != "json" && s.Format != "yaml" {
+		s.LearnHolderNames(ctx, result.Changes)
+	}
+	return s.ShowResult(result, err)
 }
 
 // loadFarm reads the files and returns the plan that makes the cluster match them.
@@ -248,7 +256,8 @@ func confirmRemoval(ctx context.Context, s *session.Session, p *plan) error {
 	if !render.IsTerminal(s.Cmd.OutOrStdout()) {
 		return cmdutil.Usagef("--prune: there is no terminal to confirm the removals: review them with \"treenode diff --prune\", then add --yes")
 	}
-	if err := s.ShowResult(p.check(ctx, s)); err != nil {
+	result, err := p.check(ctx, s)
+	if err := showResult(ctx, s, result, err); err != nil {
 		return err
 	}
 	if s.Confirm("Apply these changes?") {

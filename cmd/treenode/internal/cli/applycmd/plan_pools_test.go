@@ -8,6 +8,7 @@ import (
 
 	"github.com/treenode/treenode/client"
 	"github.com/treenode/treenode/client/clienttest"
+	"github.com/treenode/treenode/transport/wire"
 )
 
 func TestRangesMoveBetweenPoolsOfSeveralSteps(t *testing.T) {
@@ -80,5 +81,26 @@ func TestManyOverlappingPoolsAreRefusedForTheOverlap(t *testing.T) {
 	_, err := execute(t, NewApply(), clienttest.New(t).URL, file, "-f", "-")
 	if want := `providers "p0" and "p1" would both list 10.0.0.2`; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func TestSplitNamesItsClaims(t *testing.T) {
+	store := clienttest.New(t)
+	mustApply(t, store.URL, "providers:\n- {name: low, inventories: {IPV4_ADDRESS: {ids: 10.0.0.0/24}}}\n")
+	const id = "0a9d2d9c-5b0e-4f6e-9d5e-7f1b3c2a4e10"
+	address := wire.Allocation{Provider: "low", Resources: map[string]int64{"IPV4_ADDRESS": 1}, IDs: map[string][]string{"IPV4_ADDRESS": {"10.0.0.200"}}}
+	_, err := connect(t, store.URL).Txn(t.Context(), wire.Txn{Ops: []wire.Op{
+		{Claim: &wire.Claim{Consumers: []wire.ConsumerClaim{{UUID: id, Allocations: []wire.Allocation{address}}}}},
+		{NameConsumer: &wire.NameConsumer{Consumer: id, Name: "db"}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const split = "providers:\n- {name: low, inventories: {IPV4_ADDRESS: {ids: 10.0.0.0/25}}}\n- {name: high, inventories: {IPV4_ADDRESS: {ids: 10.0.0.128/25}}}\n"
+	const want = "+ high IPV4_ADDRESS id 10.0.0.200 for db\n"
+	for _, dryRun := range []string{"--dry-run=true", "--dry-run=false"} {
+		if out, err := execute(t, NewApply(), store.URL, split, "-f", "-", dryRun); err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: got %q, %v; want the line %q", dryRun, out, err, want)
+		}
 	}
 }

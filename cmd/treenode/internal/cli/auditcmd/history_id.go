@@ -16,29 +16,16 @@ import (
 // This file adds the present state to the history of an id. It ignores errors, because the audit log must be readable
 // without a leader.
 
-const (
-	// maxPoolsShown limits the pools whose holders are printed. Every switch may list the same port.
-	maxPoolsShown = 10
-	// maxHoldersNamed limits the claims whose names are looked up.
-	maxHoldersNamed = 20
-)
+// maxPoolsShown limits the pools whose holders are printed. Every switch may list the same port.
+const maxPoolsShown = 10
 
 // learnHolderNames looks up the names of the last claims in records. The record of an amendment does not have the name.
 func learnHolderNames(ctx context.Context, s *session.Session, records []wire.AuditRecord) {
-	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
-	defer cancel()
-	seen := map[string]bool{}
+	var changes []wire.Change
 	for _, r := range slices.Backward(records) {
-		for _, c := range r.Changes {
-			if c.Kind != "id" || seen[c.Consumer] || len(seen) == maxHoldersNamed {
-				continue
-			}
-			seen[c.Consumer] = true
-			if claim, err := s.Consumer(ctx, c.Consumer); err == nil && claim.Name != "" {
-				s.Names[c.Consumer] = claim.Name
-			}
-		}
+		changes = append(changes, r.Changes...)
 	}
+	s.LearnHolderNames(ctx, changes)
 }
 
 // printPresentHolders says which pools list an id, and who holds it in each.

@@ -31,6 +31,25 @@ func (s *Session) ChangeNames(changes []wire.Change) map[string]string {
 	return names
 }
 
+// maxHoldersNamed limits the claims whose names LearnHolderNames looks up.
+const maxHoldersNamed = 100
+
+// LearnHolderNames adds to s.Names the first claims whose ids are among changes, as far as it can read them.
+func (s *Session) LearnHolderNames(ctx context.Context, changes []wire.Change) {
+	ctx, cancel := context.WithTimeout(ctx, lookup.Timeout)
+	defer cancel()
+	seen := map[string]bool{}
+	for _, c := range changes {
+		if c.Kind != "id" || seen[c.Consumer] || len(seen) == maxHoldersNamed {
+			continue
+		}
+		seen[c.Consumer] = true
+		if claim, err := s.Consumer(ctx, c.Consumer); err == nil && claim.Name != "" {
+			s.Names[c.Consumer] = claim.Name
+		}
+	}
+}
+
 // AggregateNames maps the UUIDs of aggregates to their names, as far as it can read them.
 func (s *Session) AggregateNames() map[string]string {
 	ctx, cancel := context.WithTimeout(s.Cmd.Context(), lookup.Timeout)
