@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/treenode/treenode/fsm/tree"
 )
@@ -25,7 +26,7 @@ func endsAmong(s *tree.State, classes []string) iter.Seq2[tree.UUID, tree.Hold] 
 			}
 		}
 		dirty := tree.ConsumerFilter{Projects: []string{tree.AfterUseProject}, Types: []string{tree.TypeDirty}}
-		if !hasHoldings(s, &dirty) {
+		if !holdsAnyOf(s, &dirty, classes) { // many dirty boards must not slow down the plans for GPUs
 			return
 		}
 		for c := range s.ConsumersAmong(&dirty, tree.UUID{}) {
@@ -36,16 +37,17 @@ func endsAmong(s *tree.State, classes []string) iter.Seq2[tree.UUID, tree.Hold] 
 	}
 }
 
-func hasHoldings(s *tree.State, filter *tree.ConsumerFilter) bool {
-	for range s.Holdings(filter) {
-		return true
+// holdsAnyOf reports whether a consumer that matches the filter has one of some classes.
+func holdsAnyOf(s *tree.State, filter *tree.ConsumerFilter, classes []string) (found bool) {
+	for h := range s.Holdings(filter) {
+		h.Amounts(func(class string, _ int64, _ int) { found = found || slices.Contains(classes, class) })
 	}
-	return false
+	return found
 }
 
 // isBetweenUses reports whether a claim only keeps something from its next user until a cleaning or a rest is over.
 func (r *Round) isBetweenUses(c tree.Consumer) bool {
-	return c.Type() == tree.TypeCleaning || (c.IsLeftover() && r.ends(r.state, c.UUID()))
+	return c.IsCleaning() || (c.IsLeftover() && r.ends(r.state, c.UUID()))
 }
 
 // endClaims returns s after some claims have ended as expected, and the leftovers that this makes. It returns s if one of
@@ -53,7 +55,7 @@ func (r *Round) isBetweenUses(c tree.Consumer) bool {
 func endClaims(s *tree.State, at tree.Time, consumers []tree.UUID) (_ *tree.State, leftovers []tree.UUID) {
 	var used, clean []tree.UUID
 	for _, id := range consumers {
-		if c, exists := s.FindConsumer(id); exists && (c.IsLeftover() || c.Type() == tree.TypeCleaning) {
+		if c, exists := s.FindConsumer(id); exists && (c.IsLeftover() || c.IsCleaning()) {
 			clean = append(clean, id)
 		} else {
 			used = append(used, id)

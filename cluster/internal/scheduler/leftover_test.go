@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -83,6 +84,24 @@ func TestExpectedStartAllowsForCleaningsAndRests(t *testing.T) {
 		sim.AssumeEnds()
 		if got, want := sim.Run(func() bool { return false }).Start(waiting), f.after(max(want, time.Hour)); got != want {
 			t.Errorf("%s, with assumed ends: got the start %d, want %d", afterUse, got, want)
+		}
+	}
+}
+
+func TestTypeCleaningMeansNothingOnOtherThings(t *testing.T) {
+	f := newFarm(t, 1, 2)
+	f.join("long", 1, lasts(time.Hour), func(c *testClaim) { c.choice.Consumers[0].Type = tree.TypeCleaning })
+	f.join("large", 2)
+	f.join("short", 1, lasts(time.Minute))
+	f.want("who is served", f.serve(), "long short")
+}
+
+func TestPlansReadOnlyTheirClassesDirtyThings(t *testing.T) {
+	f := newLab(t, 1, "clean")
+	f.release("test-0")
+	for class, want := range map[string]int{labBoard: 1, gpu: 0} {
+		if got := len(maps.Collect(endsAmong(f.state, []string{class}))); got != want {
+			t.Errorf("%s: got %d claims that will end, want %d", class, got, want)
 		}
 	}
 }

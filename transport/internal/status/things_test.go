@@ -121,3 +121,15 @@ func TestJobIsListedWithItsBoard(t *testing.T) {
 		t.Errorf("got %+v, want one job on the board \"free\"", got)
 	}
 }
+
+func TestTypeCleaningCountsAsUseOfOtherThings(t *testing.T) {
+	f := newFarm(t)
+	f.apply(tree.CreateResourceClass{Class: board})
+	f.addThing("resting", "", board, "5m")
+	f.apply(tree.Claim{Consumers: []tree.ConsumerClaim{{
+		Consumer: idOf("job"), Type: tree.TypeCleaning, Allocations: []tree.AllocationOf{{Provider: tree.ByName("resting"), Class: board, Amount: 1}},
+	}}})
+	if diff := cmp.Diff([]wire.ThingCount{{ResourceClass: board, Total: 1, InUse: 1}}, Things(f.state)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

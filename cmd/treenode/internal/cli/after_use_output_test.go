@@ -28,6 +28,19 @@ func TestLeftoversAreShownAsSuch(t *testing.T) {
 		"POOL *", "boards BOARD 1 (dirty) * when cleaned - left by ann (test)", "boards BOARD 2 of 3 free")
 	hasInOrder(t, succeed(t, s.Store, "status", "net"), "RESTING", "10.0.0.1,10.0.0.2", "(resting)", "in 1h")
 	s.expect("claim list boards", 0, "CONSUMER ID UUID *", "dirty, left by ann (test) - * - DIRTY when cleaned CUSTOM_BOARD=1")
+	for _, args := range [][]string{{"net:IPV4_ADDRESS=@10.0.0.1"}, {"--find", "IPV4_ADDRESS=@10.0.0.1"}} {
+		_, errs, _ := run(t, "", append([]string{"claim", "new", "--endpoint", s.URL}, args...)...)
+		hasInOrder(t, errs, "id 10.0.0.1 is resting until ")
+	}
+	_, errs, _ := run(t, "", "provider", "remove", "boards", "--endpoint", s.URL)
+	_, uuid, found := strings.Cut(errs, "claim release --clean ")
+	if !found || strings.Contains(errs, "drain") {
+		t.Fatalf("removing a dirty provider printed %q, want the advice to release it, and not to drain it", errs)
+	}
+	uuid, _, _ = strings.Cut(uuid, `"`)
+	if out := succeed(t, s.Store, "claim", "show", uuid); strings.Contains(out, "process") {
+		t.Errorf("got a process for a leftover, want none:\n%s", out)
+	}
 	s.expect("drain boards", 0, "boards is out of service.", "boards is not in use, but has leftovers: 1 dirty. Cleaners skip it while it is cordoned. To put *")
 	s.expect("drain net", 0, "net is out of service.", "net is not in use, but has leftovers: 2 resting. To put *")
 }
