@@ -9,12 +9,12 @@ import (
 
 // The three bytes of "{}," can become hundreds in memory, so the decoder counts every value by
 // its size. The allowance depends on the body's length, so that many small bodies, as in a batch,
-// can't take more than a large one. The densest valid bodies need a factor of about 30, and the
-// largest populate that fits into the log about 40 MiB.
+// can't take more than a large one. The densest valid bodies need a factor of about 35, and the
+// largest populate that fits into the log about 45 MiB.
 const (
 	baseValueBytes   = 64 << 10
 	valueBytesFactor = 40
-	maxValueBytes    = 64 << 20
+	maxValueBytes    = 74 << 20
 	// minValueBytes allows for what a handler makes of a small value.
 	minValueBytes = 96
 )
