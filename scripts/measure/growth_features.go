@@ -53,7 +53,7 @@ var features = []feature{
 	requests("HTTP", "refusal", `409 POST /v1/claims {"find":{"question":`+tooMuch+`}}`),
 	requests("HTTP", "refusal, together", `409 POST /v1/claims {"find":{"count":2,"together":"area","question":`+tooMuch+`}}`),
 	requests("HTTP", "fit, with a trait", `POST /v1/fit {"questions":[{"groups":[{"resources":{"$CLASS":2},"traits":["CUSTOM_FAST"]}]}]}`),
-	requests("HTTP", "move an area", `PATCH /v1/providers/$AREA?dry_run=true {"parent":"licence"}`),
+	requests("HTTP", "move a tree", `PATCH /v1/providers/top?dry_run=true {"parent":"licence"}`), // an area alone could strand a claim
 	requests("HTTP", "one claim", "GET /v1/consumers/claim-0"),
 	requests("HTTP", "claims below an area", "GET /v1/consumers?below=$AREA&limit=10"),
 	requests("HTTP", "holds", "GET /v1/holds"),
