@@ -55,6 +55,14 @@ var (
 	unescaper = strings.NewReplacer("%25", "%", "%20", " ", "%7C", "|")
 )
 
+// unescape spares most values the copy that unescaper makes. Each claim with a condition is checked several times.
+func unescape(text string) string {
+	if !strings.Contains(text, "%") {
+		return text
+	}
+	return unescaper.Replace(text)
+}
+
 // Word returns the condition with the given values, which may be any text.
 func (k Key) Word(values ...string) Word {
 	text, separator := string(k), "="
@@ -79,7 +87,7 @@ func (w Word) Values() []string {
 	}
 	values := strings.Split(rest, "|")
 	for i, v := range values {
-		values[i] = unescaper.Replace(v)
+		values[i] = unescape(v)
 	}
 	return values
 }
@@ -88,7 +96,7 @@ func (w Word) Values() []string {
 func (w Word) Value() string {
 	_, rest, _ := strings.Cut(string(w), "=")
 	first, _, _ := strings.Cut(rest, "|")
-	return unescaper.Replace(first)
+	return unescape(first)
 }
 
 // A Set has sorted, distinct words. It has at most one word each of InTree, Below, InOne, Model, GPUMemory, Spread and

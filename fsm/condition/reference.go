@@ -57,7 +57,7 @@ func (s Set) Readable() string {
 		case Spread:
 			texts[i] = string(Spread) + "=" + w.Value()
 		default:
-			texts[i] = unescaper.Replace(string(w))
+			texts[i] = unescape(string(w))
 		}
 	}
 	return strings.Join(texts, " ")
