@@ -178,6 +178,15 @@ func TestNamesInConditionsNeedTheRightToReadProviders(t *testing.T) {
 	}
 }
 
+// WatchClaim claims again from the hold, also after a restore.
+func TestHoldWithoutLeaseHasConditions(t *testing.T) {
+	l := newStoredLab(t)
+	l.want(200, "bob", "POST /v1/txn", txnOf(claimNeeding(1, `{"forbidden": ["CUSTOM_OLD"]}`), holdOp(1, forAnHour)))
+	if text := l.want(200, "bob", "GET /v1/consumers/"+claimID(1)+"/hold", ""); !strings.Contains(text, "CUSTOM_OLD") {
+		t.Errorf("got %s, want the forbidden trait CUSTOM_OLD", text)
+	}
+}
+
 func TestConditionsWaitForTheirLevel(t *testing.T) {
 	l := newStoredLab(t)
 	view := *l.node.View()
